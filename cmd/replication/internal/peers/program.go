@@ -17,24 +17,26 @@ type Runner interface {
 	StartProgram(ctx context.Context, c child.Command) (*child.Run, error)
 	RunProgram(ctx context.Context, c child.Command) error
 
-	// NoteIfSilent wraps r, the output of a program. If that is slow to come, it tells the user which command must be run.
+	// NoteIfSilent wraps r, the output of a program. If the first output is slow to arrive, it
+	// tells the user that the program is expected to run the given kvsh command.
 	NoteIfSilent(program, command string, r io.Reader) io.Reader
 }
 
-// A Dialer reaches other databases through programs, which run kvsh there on their stdin and stdout.
+// A Dialer reaches another database through a child program, such as ssh. The program runs kvsh on
+// that database, and its stdin and stdout are the connection.
 type Dialer struct {
 	Runner   Runner
 	Terminal *terminal.Terminal // decides how long a login may take
 }
 
-// errGivenUp is the cause with which the context of a program ends when kvsh no longer waits for it. Like any deadline, it
-// sends the program SIGTERM, and SIGKILL if that does not help.
+// errGivenUp is the cause with which kvsh cancels the context of a program that it no longer waits
+// for. As after any deadline, the program then gets SIGTERM, and SIGKILL if it does not exit.
 var errGivenUp = context.DeadlineExceeded
 
 // closeGrace is how long a program has to exit by itself after its input has ended. Tests raise it.
 var closeGrace = 5 * time.Second
 
-// silenceLimit is how long a connection may be silent.
+// silenceLimit is how long a connection may be silent before it is considered dead.
 const silenceLimit = 45 * time.Second
 
 // loginTime returns how long a program may take to give its first answer. At a terminal, ssh may be asking for a password.
@@ -54,9 +56,12 @@ type programConn struct {
 
 func (p *programConn) Close() error { return p.close() }
 
-// dial starts a program. Close ends the program if it does not exit by itself, and returns its error after explain has
-// changed it.
+// dial starts the program whose command line is words, and returns a connection to it. Close closes
+// the program's stdin. If the program then exits in time, Close passes its error, which may be nil,
+// to explain and returns the result. Otherwise Close terminates the program and returns nil.
 func (d Dialer) dial(ctx context.Context, words []string, explain func(error) error) (*programConn, error) {
+	// The program gets the pipe ends stdin and stdout. This process writes to calls and reads from
+	// answers.
 	stdin, calls, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -100,4 +105,5 @@ func (d Dialer) dial(ctx context.Context, words []string, explain func(error) er
 	})}, nil
 }
 
+// loginScriptHint is the advice for a connection that yields other text in place of the protocol.
 const loginScriptHint = "if a login script on the other side, such as .bashrc, prints this text, make it print only in interactive shells"

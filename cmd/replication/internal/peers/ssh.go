@@ -29,6 +29,7 @@ func ParseSSHTarget(name string) (SSHTarget, error) {
 		}
 		host, path = user+address, rest
 	}
+
 	machine := host[strings.LastIndexByte(host, '@')+1:]
 	isSpecial := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("@.-_:%+", r)
@@ -43,7 +44,8 @@ func ParseSSHTarget(name string) (SSHTarget, error) {
 	return SSHTarget{Host: host, Path: path, operand: name}, nil
 }
 
-// sshPrefix begins the command that kvsh runs for HOST:PATH.
+// sshPrefix begins the command that kvsh runs for HOST:PATH. -T asks for no terminal, and the
+// keepalive options make ssh give up on a dead connection after about 45 seconds.
 var sshPrefix = []string{"ssh", "-T", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=3", "--"}
 
 // isImpliedSSH reports whether a program comes from SSHTarget.Command, and not from the user.
@@ -62,13 +64,17 @@ func (r SSHTarget) quotedPath() string {
 		return "~/" + quote.ForSh(rest) // the remote shell expands the tilde
 	}
 	if r.Path[0] != '/' {
-		return quote.ForSh("./" + r.Path) // so that it is neither a flag nor a URL
+		// With "./" in front, the remote kvsh cannot take the path for a flag or a URL.
+		return quote.ForSh("./" + r.Path)
 	}
 	return quote.ForSh(r.Path)
 }
 
-// spelledOut returns a fix that replaces HOST:PATH in the user's line with an ssh command. The command goes at the end,
-// after any flags that followed the operand.
+// spelledOut returns a correction of the user's command line in which an explicit ssh command, with
+// the arguments args for kvsh, replaces HOST:PATH. The command goes after any flags:
+//
+//	send HOST:PATH --follow
+//	send --follow -- ssh HOST /path/to/kvsh -d ./PATH receive
 func (r SSHTarget) spelledOut(line, args []string) notice.Command {
 	ssh := []string{"--", "ssh", r.Host, "/path/to/kvsh", "-d", r.quotedPath()}
 	for i, word := range slices.Backward(line) {
@@ -81,17 +87,20 @@ func (r SSHTarget) spelledOut(line, args []string) notice.Command {
 
 // The exit statuses of ssh that have a hint.
 const (
-	commandNotFound = 127 // of the remote shell
-	sshFailed       = 255
+	commandNotFound = 127 // the remote shell did not find kvsh
+	sshFailed       = 255 // ssh itself failed, and not the remote command
 )
 
-// Explain describes the failure of the command that Command returned, if its exit status tells the cause. Otherwise it returns
-// nil. line is the user's command line, which a hint corrects, and args are those that were passed to Command.
+// Explain returns a clearer error for err, the failure of the ssh command, if the exit status tells
+// the cause. Otherwise it returns nil. line is the user's command line, which a hint corrects, and
+// args are the arguments that were passed to Command.
 func (r SSHTarget) Explain(line []string, err error, args ...string) error {
+	// Look for the exit status of ssh. It is marked as reported, unlike a failure to start ssh.
 	failure := exit.FindError(err, func(e *exit.Error) bool { return e.Code != 0 })
 	if failure == nil || !exit.IsReported(failure) {
 		return nil
 	}
+
 	switch failure.Code {
 	case sshFailed:
 		e := &exit.Error{Code: exit.IO, Msg: "the ssh connection to " + r.Host + " failed"}

@@ -17,6 +17,11 @@ import (
 	"kvsh/engine/syncer"
 )
 
+// A database on another machine is synced through a child program, usually ssh, that runs "kvsh DB
+// sync --stdio" there. syncer.SyncPipe speaks the protocol over the program's stdin and stdout. A
+// continuous sync starts the program again after an outage; markOutage decides which exits count as
+// one. The rest of this file turns failures into advice for the user.
+
 // WithProgram syncs with a database on another machine. The program runs "kvsh DB sync --stdio"
 // there.
 func (s *Sync) WithProgram(ctx context.Context, program []string) error {
@@ -79,6 +84,8 @@ func (p *programSync) run(ctx context.Context) error {
 	return err
 }
 
+// options returns the options for syncer.SyncPipe. They set p.wasInSync, and reopen only the local
+// store, because the other database is reached by starting the program again.
 func (p *programSync) options() syncer.Options {
 	o := p.optionsFor(p.partner)
 	o.LoginTime = p.Dialer.loginTime()
@@ -95,7 +102,6 @@ func (p *programSync) options() syncer.Options {
 	return o
 }
 
-// dial starts the program.
 func (p *programSync) dial(ctx context.Context) (io.ReadWriteCloser, error) {
 	conn, err := p.Dialer.dial(ctx, p.program, p.markOutage)
 	if err != nil {
@@ -139,8 +145,8 @@ func (p *programSync) explain(ctx context.Context, err error) error {
 	return err
 }
 
-// hintThere returns a hint for an error of the database on the other machine, where a command on
-// this one would not help.
+// hintThere returns the hint for an error of the database on the other machine, or "" if there is
+// none. The usual hints would suggest a command for this machine, where it would not help.
 func hintThere(err error) string {
 	switch {
 	case errors.Is(err, engine.ErrReplica):
@@ -169,8 +175,8 @@ func (p *programSync) explainNoAnswer(err error, noAnswer *syncer.NoAnswerError)
 	return explained
 }
 
-// noAnswerHint returns the hint for a program that has printed output, which may be empty, instead
-// of an answer.
+// noAnswerHint returns the hint for a program that has not answered. output is the text that it
+// printed instead, and may be empty.
 func (p *programSync) noAnswerHint(output string) notice.Notice {
 	const advice = `the program must run "kvsh DB sync --stdio", using this version of kvsh or a later one`
 	self, selfErr := os.Executable()
