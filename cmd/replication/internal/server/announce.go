@@ -2,23 +2,28 @@ package server
 
 import "kvsh/cmd/internal/prefetch"
 
-// announceKeys lets a store on a server fetch all keys of a command in one round trip.
+// announceKeys tells the store which keys a command with several keys is about to read. A store on
+// Redis or etcd then fetches them in one round trip. For other stores and commands, it does
+// nothing.
 func (c *conn) announceKeys(r *request) {
-	step := 1
+	step := 1 // the distance between keys among the arguments
 	switch r.name {
 	case "MGET", "EXISTS", "TOUCH", "DEL", "UNLINK", "WATCH":
 	case "MSET", "MSETNX":
-		step = 2
+		step = 2 // Keys and values alternate.
 	default:
 		return
 	}
+
 	tx, _ := c.family(c.db) // The command reports the error.
+	// The wrapper indexedTx would hide a Prefetch method of the transaction.
 	if indexed, ok := tx.(indexedTx); ok {
 		tx = indexed.Tx
 	}
 	if _, ok := tx.(prefetch.Tx); !ok {
 		return
 	}
+
 	var keys []string
 	for i := 1; i < len(r.words); i += step {
 		keys = append(keys, string(r.words[i]))

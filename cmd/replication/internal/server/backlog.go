@@ -13,9 +13,10 @@ const (
 	roomInterval = 50 * time.Millisecond
 )
 
-// A backlog is a queue of input that has arrived while the server could not run commands. It
-// consists of chunks, because a single buffer would leave a copy behind each time that it grew, and
-// could free nothing until its last command had run.
+// A backlog is a queue of one client's input that was read while its commands could not run: while
+// replies were stalled (see writeAnswers), or a waiting write checked for a hangup (see readAhead).
+// It consists of chunks, because a single buffer would leave a copy behind each time that it grew,
+// and could free nothing until its last command had run. It is not safe for concurrent use.
 type backlog struct {
 	chunks net.Buffers // Only the last one has spare capacity.
 }
@@ -53,7 +54,7 @@ func (c *conn) readInBackground() (stop func()) {
 		defer close(done)
 		for c.awaitRoom(stopping) {
 			_, err := c.backlog.fill(c.net.Read)
-			c.count()
+			c.count() // Charge the larger backlog to the memory budget.
 			if err != nil {
 				return // If the input has ended, receive finds that out after the backlog.
 			}
@@ -61,13 +62,16 @@ func (c *conn) readInBackground() (stop func()) {
 	}()
 	return func() {
 		close(stopping)
+		// A deadline in the past interrupts the pending read. Clear it once the goroutine has
+		// ended.
 		c.readBefore(longAgo)
 		<-done
 		c.readBefore(time.Time{})
 	}
 }
 
-// awaitRoom waits until a backlog may grow. It returns false if stopping is closed first.
+// awaitRoom waits until the memory of all clients is below backlogLimit, so that a backlog may
+// grow. It returns false if stopping is closed while it waits.
 func (s *Server) awaitRoom(stopping <-chan struct{}) bool {
 	for s.memoryInUse() >= backlogLimit() {
 		select {

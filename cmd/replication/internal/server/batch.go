@@ -6,6 +6,20 @@ import (
 	"kvsh/engine"
 )
 
+// Pipelined commands share a transaction, so that they need only one commit. Their answers (the
+// Redis replies) are buffered in conn.state, and are sent after the commit. If the transaction
+// fails, run restores that state, which discards the answers, and tries again if it can:
+//
+//	failure                             next attempt
+//	the store was replaced or closed    the same commands, on the reopened store
+//	the store failed a later command    only the commands before that one
+//	the transaction was too large       half as many commands
+//	the client has abandoned the write  none; the connection is closed
+//	anything else                       none; the error becomes the answer
+//
+// Writes that may have been committed are not retried. A Redis error, such as INCR on a value that
+// is not a number, is an ordinary answer and does not fail the transaction.
+
 // A batch is a sequence of one client's commands that share a transaction.
 type batch struct {
 	client   *conn
@@ -19,9 +33,10 @@ type batch struct {
 	hasFailedCommand bool
 }
 
-// run runs the first commands in one transaction, and returns how many. There are fewer than all of
-// them if the answers become long, if the transaction is too large for the store, or if a command
-// fails that the others do not depend on. A MULTI stays atomic, because its EXEC is one command.
+// run runs a prefix of commands in one transaction, and returns its length. The caller sends the
+// answers, and calls run again with the rest. The prefix ends early if the answers become long, if
+// the transaction is too large for the store, or if the store fails a command. A MULTI stays
+// atomic, because its EXEC is one command.
 func (c *conn) run(commands []request) int {
 	defer c.countAndReleaseSlot()
 	for {
@@ -40,7 +55,8 @@ func (c *conn) run(commands []request) int {
 			return 0
 		}
 
-		// Reopening waits for the other readers, which may be waiting for this client's slot.
+		// Release the client's slot for large answers (see memory.go) first. Reopening waits for
+		// the other readers, which may be waiting for that slot.
 		c.countAndReleaseSlot()
 
 		// Retry the commands that may still succeed.
@@ -147,6 +163,8 @@ func (b *batch) answer(tx engine.Tx) error {
 // answerWithError answers without a transaction, so that each command that needs the store gets err
 // as its answer. It returns how many commands it has answered.
 func (b *batch) answerWithError(err error) int {
+	// If the first command alone has caused the error, the other commands may still succeed. Leave
+	// them for the next call of run.
 	concernsOnlyFirst := b.hasFailedCommand || isRefusedAsTooLarge(err)
 	if concernsOnlyFirst {
 		b.commands = b.commands[:1]

@@ -5,7 +5,8 @@ import (
 	"context"
 )
 
-// literal returns what every match of a glob begins with.
+// literal returns the part of a glob pattern before its first special character. Every match has
+// this prefix, so a scan can be limited to it.
 func literal(pattern []byte) string {
 	if i := bytes.IndexAny(pattern, `*?[\`); i >= 0 {
 		pattern = pattern[:i]
@@ -13,12 +14,24 @@ func literal(pattern []byte) string {
 	return string(pattern)
 }
 
-// match reports whether a text matches a glob of Redis, as Redis does: a "?" is one byte, [!a] has a "!", and [z-a] is [a-z].
-// glob.Match follows the rules of a shell instead. After a mismatch, match goes back to the last star only. So it takes at
-// most the product of both lengths. It returns true if the context ends before, as engine.Range wants it.
+// match reports whether text matches a Redis glob pattern, as in KEYS and SCAN. It follows Redis's
+// rules, whereas glob.Match follows the shell's:
+//
+//	pattern  matches
+//	*        any sequence of bytes
+//	?        one byte, even within a multi-byte character
+//	[a-z]    one byte of a set; [z-a] means the same
+//	[^a]     one byte that is not in the set; "!" does not negate
+//	\x       the byte x
+//
+// After a mismatch, match backtracks only to the last star, so its time is at most proportional to
+// the product of the two lengths. A long match checks ctx now and then, and returns true if ctx has
+// ended, as engine.Range.Match allows. The caller must then check ctx itself.
 func match(ctx context.Context, pattern, text []byte) bool {
-	p, star, from := 0, -1, 0 // from is the place in text where the last star ends
-	steps := 0                // since the last look at ctx
+	// p and t are the positions in pattern and text. star is the position of the last star, or -1,
+	// and from is the position in text up to which that star has matched.
+	p, star, from := 0, -1, 0
+	steps := 0 // the work done since ctx was last checked
 	for t := 0; t < len(text); {
 		if p < len(pattern) && pattern[p] == '*' {
 			star, from = p, t
@@ -39,16 +52,20 @@ func match(ctx context.Context, pattern, text []byte) bool {
 			continue
 		}
 
+		// Backtrack: let the last star match one more byte, and retry the pattern after it.
 		if star < 0 {
 			return false
 		}
 		from++
 		p, t = star+1, from
 	}
+
+	// The text is used up, so only stars may remain in the pattern.
 	return len(bytes.Trim(pattern[p:], "*")) == 0
 }
 
-// matchByte compares a byte with what a pattern begins with, and returns the length of that.
+// matchByte reports whether b matches the first element of pattern, and returns the length of that
+// element. An element is a plain byte, a "?", an escaped byte, or a set in brackets.
 func matchByte(pattern []byte, b byte) (n int, ok bool) {
 	switch {
 	case len(pattern) == 0:
@@ -60,6 +77,9 @@ func matchByte(pattern []byte, b byte) (n int, ok bool) {
 	case pattern[0] != '[':
 		return 1, pattern[0] == b
 	}
+
+	// The element is a set. If its closing bracket is missing, it extends to the end of the
+	// pattern.
 	i, not := 1, len(pattern) > 1 && pattern[1] == '^'
 	if not {
 		i++

@@ -27,12 +27,13 @@ var infoSections = []struct {
 	{"Keyspace", (*conn).keyspaceInfo},
 }
 
-// info is INFO [section...].
+// info implements INFO [section ...].
 func (c *conn) info(r *request) error {
 	isNamed := func(name string) bool {
 		return slices.ContainsFunc(r.words[1:], func(word []byte) bool { return strings.EqualFold(string(word), name) })
 	}
 	wantsAll := len(r.words) == 1 || isNamed("default") || isNamed("all") || isNamed("everything")
+
 	var sections []string
 	for _, section := range infoSections {
 		if wantsAll || isNamed(section.name) {
@@ -51,7 +52,8 @@ func (c *conn) clientsInfo() string {
 
 // memoryInfo reports the memory of this process. It does not include the data, which is on the disk.
 func memoryInfo(*conn) string {
-	var stats runtime.MemStats // not runtime/metrics, which builds its descriptions at the start of every command
+	// Importing runtime/metrics would build its descriptions at the start of every kvsh command.
+	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return fmt.Sprintf("used_memory:%d\r\n", stats.Sys-stats.HeapReleased)
 }
@@ -63,14 +65,15 @@ func (c *conn) statsInfo() string {
 }
 
 const (
-	// slowCount is how long counting the keys may take before its result is reused. Many clients send INFO whenever they connect.
+	// slowCount is the duration beyond which a count of all keys is cached. Many clients send INFO
+	// whenever they connect, and each count scans all databases.
 	slowCount = 50 * time.Millisecond
 
-	// countReuseFactor is how many times as long as a slow count took its result is reused.
+	// A slow count stays cached for countReuseFactor times as long as it took.
 	countReuseFactor = 10
 )
 
-// A keyspaceCache holds the last section Keyspace that was slow to compute.
+// A keyspaceCache holds the text of the Keyspace section after a slow count.
 type keyspaceCache struct {
 	sync.Mutex
 	text       string
@@ -87,6 +90,7 @@ func (c *conn) keyspaceInfo() string {
 	if start.Before(cache.validUntil) {
 		return cache.text
 	}
+
 	var text strings.Builder
 	for db := range databases {
 		line, err := c.countKeys(db)
@@ -95,6 +99,7 @@ func (c *conn) keyspaceInfo() string {
 		}
 		text.WriteString(line)
 	}
+
 	took := time.Since(start)
 	if took > slowCount {
 		cache.text, cache.validUntil = text.String(), time.Now().Add(countReuseFactor*took)
@@ -108,6 +113,7 @@ func (c *conn) countKeys(db int) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var keys, expiring int64
 	var totalTTL float64 // in milliseconds
 	for e, err := range tx.Scan(engine.Range{KeysOnly: true, Borrow: true}) {
@@ -120,13 +126,15 @@ func (c *conn) countKeys(db int) (string, error) {
 			totalTTL += float64(e.Expires.UnixMilli() - tx.Now().UnixMilli())
 		}
 	}
+
 	if keys == 0 {
 		return "", nil
 	}
 	return fmt.Sprintf("db%d:keys=%d,expires=%d,avg_ttl=%.0f\r\n", db, keys, expiring, totalTTL/float64(max(expiring, 1))), nil
 }
 
-// memoryUsage is MEMORY USAGE key [SAMPLES count]. The answer is the size of the key and of its value, without old versions.
+// memoryUsage implements MEMORY USAGE key [SAMPLES count]. It replies with the size of the key and
+// its value, without old versions. SAMPLES is ignored.
 func (c *conn) memoryUsage(r *request) error {
 	if !strings.EqualFold(string(r.words[1]), "USAGE") || len(r.words) < 3 {
 		return redis.Error("ERR only MEMORY USAGE key is supported")
@@ -135,11 +143,12 @@ func (c *conn) memoryUsage(r *request) error {
 	if len(r.words) > 3 && !hasSamples {
 		return redis.ErrSyntax
 	}
+
 	e, err := c.entry(c.db, r.words[2])
 	switch {
 	case err != nil:
 		return err
-	case e.Key == "":
+	case e.Key == "": // The key does not exist.
 		c.out.Null()
 	default:
 		c.out.Int(int64(len(e.Key) + e.Size))

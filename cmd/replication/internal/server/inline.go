@@ -11,14 +11,21 @@ import (
 	"kvsh/format/redis"
 )
 
-// errHTTP means that the client is a browser.
+// Besides arrays in its protocol RESP, Redis accepts inline commands: plain lines of text, as typed
+// into telnet. Spaces separate the words, which may be quoted, as in SET greeting "hello\nworld".
+//
+// A line is first split by Go's rules for literals, and by Redis's rules if that fails. The order
+// matters for escapes that only Go knows: "\u00e9" is é here, but u00e9 in Redis.
+
+// errHTTP means that a line looks like the start of an HTTP request. The client is disconnected,
+// because a web page could make a browser send commands in the body of a request.
 var errHTTP = errors.New("HTTP")
 
 // quotes are the characters that quote a word of an inline command.
 const quotes = `"'`
 
-// inline returns the command in the first line of text, as a person types it into telnet, and the length of the line. The
-// length is 0 if the line is incomplete. The line may have maxLine bytes.
+// inline parses the first line of text, which may have up to maxLine bytes, as a command. n is the
+// length of the line including its newline, or 0 if the line is incomplete.
 func inline(text []byte, maxLine int) (words [][]byte, n int, err error) {
 	end := bytes.IndexByte(text[:min(len(text), maxLine+1)], '\n')
 	if end < 0 && len(text) > maxLine {
@@ -27,10 +34,12 @@ func inline(text []byte, maxLine int) (words [][]byte, n int, err error) {
 	if end < 0 {
 		return nil, 0, nil
 	}
+
 	line := strings.TrimRight(string(text[:end]), "\r")
-	if isHTTP(line) { // A web page could send commands in the body of the request.
+	if isHTTP(line) {
 		return nil, 0, errHTTP
 	}
+
 	// Go's rules come first for compatibility: scripts may rely on escapes that Redis lacks.
 	words, ok := splitLikeGo(line)
 	if !ok {
@@ -42,14 +51,16 @@ func inline(text []byte, maxLine int) (words [][]byte, n int, err error) {
 	return words, end + 1, nil
 }
 
-// isHTTP reports whether line may begin an HTTP request. Such a line ends with the version, so no
-// quote follows the version, whatever quotes the URL contains.
+// isHTTP reports whether line may be an HTTP request line, such as "POST /path HTTP/1.1". A quote
+// after the last " HTTP/" means that the text is part of a quoted value instead. Quotes before it
+// prove nothing, because a URL may contain them.
 func isHTTP(line string) bool {
 	version := strings.LastIndex(line, " HTTP/")
 	return version >= 0 && !strings.ContainsAny(line[version:], quotes)
 }
 
-// splitLikeGo splits a line in which every word that contains a quote is a Go literal.
+// splitLikeGo splits a line into words. It fails unless every word that contains a quote is a Go
+// string or rune literal.
 func splitLikeGo(line string) (words [][]byte, ok bool) {
 	for {
 		line = strings.TrimLeft(line, " \t")

@@ -15,7 +15,12 @@ import (
 	"kvsh/format/secret"
 )
 
-// scanKeys yields the keys of a range of a database.
+// This file has the Redis commands that list, count, flush and move keys. Each Redis database is a
+// column family of the transaction c.tx. A handler appends its reply to c.out. A returned
+// redis.Error becomes the reply, and any other error rolls back the transaction. acquireSlotFor
+// limits how many clients build large replies at once; see memory.go.
+
+// scanKeys yields the keys of database db that lie in r, without reading their values.
 func (c *conn) scanKeys(db int, r engine.Range) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		tx, err := c.family(db)
@@ -32,7 +37,8 @@ func (c *conn) scanKeys(db int, r engine.Range) iter.Seq2[string, error] {
 	}
 }
 
-// maxSearch is how long a client may search for keys. Nobody can stop it, and others wait.
+// maxSearch is the timeout for the pattern matching of one KEYS or SCAN. The client cannot cancel a
+// search, and other clients may be waiting for its transaction.
 const maxSearch = time.Minute
 
 const errSearch redis.Error = "ERR the search takes too long: use a simpler pattern"
@@ -40,8 +46,9 @@ const errSearch redis.Error = "ERR the search takes too long: use a simpler patt
 func (c *conn) keys(r *request) error {
 	ctx, cancel := context.WithTimeout(c.work, maxSearch)
 	defer cancel()
+
 	var found []string
-	size := 0
+	size := 0 // roughly the size of the reply, including the framing of each key
 	matches := func(key []byte) bool { return match(ctx, r.words[1], key) }
 	for key, err := range c.scanKeys(c.db, engine.Range{Prefix: literal(r.words[1]), Match: matches}) {
 		size += len(key) + len("$1\r\n\r\n")
@@ -62,6 +69,7 @@ func (c *conn) keys(r *request) error {
 	return nil
 }
 
+// texts replies with an array of strings.
 func (c *conn) texts(list []string) {
 	c.out.Array(len(list))
 	for _, s := range list {
@@ -69,7 +77,9 @@ func (c *conn) texts(list []string) {
 	}
 }
 
-// scan is SCAN cursor [MATCH pattern] [COUNT n] [TYPE type].
+// scan implements SCAN cursor [MATCH pattern] [COUNT n] [TYPE type]. COUNT limits the keys that are
+// examined, so a page may have fewer matches, or none. Every key has the type string. For the
+// meaning of a cursor, see cursor.go.
 func (c *conn) scan(r *request) error {
 	id, err := strconv.ParseUint(string(r.words[1]), 10, 64)
 	if err != nil {
@@ -77,7 +87,7 @@ func (c *conn) scan(r *request) error {
 	}
 
 	count, pattern, kind := int64(10), []byte("*"), "string"
-	const most = 1 << 16
+	const most = 1 << 16 // A larger COUNT is reduced to this.
 	for i := 2; i < len(r.words); i += 2 {
 		if i+1 == len(r.words) {
 			return redis.ErrSyntax
@@ -125,6 +135,7 @@ func (c *conn) scan(r *request) error {
 		}
 	}
 
+	// If the range had fewer than count keys left, the scan is complete, and the cursor is 0.
 	if n < count {
 		id = 0
 	} else {
@@ -136,6 +147,7 @@ func (c *conn) scan(r *request) error {
 	return nil
 }
 
+// size implements DBSIZE.
 func (c *conn) size(*request) error {
 	tx, err := c.family(c.db)
 	if err != nil {
@@ -146,7 +158,8 @@ func (c *conn) size(*request) error {
 	return err
 }
 
-// randomKey is RANDOMKEY. In a large database it chooses one of the first keys, because it reads all keys before that one.
+// randomKey implements RANDOMKEY. It chooses among the first 1,000 keys only, because reaching a
+// key means reading all the keys before it.
 func (c *conn) randomKey(*request) error {
 	var found []string
 	for key, err := range c.scanKeys(c.db, engine.Range{Limit: 1000}) {
@@ -163,7 +176,8 @@ func (c *conn) randomKey(*request) error {
 	return nil
 }
 
-// object is OBJECT ENCODING key and its siblings. kvsh has one encoding, so the answers are those for a string of Redis.
+// object implements OBJECT ENCODING, REFCOUNT and IDLETIME. kvsh has no such properties, so it
+// reports the encoding that Redis would choose for the string, and constants for the other two.
 func (c *conn) object(r *request) error {
 	if len(r.words) != 3 {
 		return unknownSub(r)
@@ -186,7 +200,7 @@ func (c *conn) object(r *request) error {
 		c.out.Int(0)
 	case isNumber:
 		c.out.Text("int")
-	case len(v.Bytes) <= 44:
+	case len(v.Bytes) <= 44: // Redis's limit for an embedded string
 		c.out.Text("embstr")
 	default:
 		c.out.Text("raw")
@@ -194,9 +208,12 @@ func (c *conn) object(r *request) error {
 	return nil
 }
 
-// maxFlush is how many keys FLUSHALL deletes. The transaction holds them in memory, and other writers wait for it.
+// maxFlush is the most keys that FLUSHDB or FLUSHALL deletes. The transaction holds them in memory,
+// and other writers wait for it.
 const maxFlush = 100_000
 
+// flush implements FLUSHDB and FLUSHALL, and ignores their option SYNC or ASYNC. If there are more
+// than maxFlush keys, it deletes nothing.
 func (c *conn) flush(r *request) error {
 	if len(r.words) > 2 || (len(r.words) == 2 && !strings.EqualFold(string(r.words[1]), "SYNC") && !strings.EqualFold(string(r.words[1]), "ASYNC")) {
 		return redis.ErrSyntax
@@ -206,6 +223,7 @@ func (c *conn) flush(r *request) error {
 		first, last = 0, databases-1
 	}
 
+	// Count before deleting, because a redis.Error does not roll back the transaction.
 	left := int64(maxFlush)
 	var families []engine.Tx
 	for db := first; db <= last; db++ {
@@ -237,7 +255,8 @@ func (c *conn) flush(r *request) error {
 	return nil
 }
 
-// tooManyToFlush returns the error of a flush that has reached maxFlush in database db.
+// tooManyToFlush returns the error of a flush that has exceeded maxFlush in database db. If
+// possible, it names a kvsh command that empties that database.
 func (c *conn) tooManyToFlush(r *request, db int) error {
 	text := fmt.Sprintf("ERR %s deletes at most %d keys", r.name, maxFlush)
 	if c.DelAllCommand == nil {
@@ -249,17 +268,19 @@ func (c *conn) tooManyToFlush(r *request, db int) error {
 	return redis.Error(text)
 }
 
-// rename is RENAME key newkey and RENAMENX key newkey.
+// rename implements RENAME key newkey and RENAMENX key newkey.
 func (c *conn) rename(r *request) error {
 	from, to, ifNew := r.words[1], r.words[2], r.name == "RENAMENX"
 	v, err := c.Get(from)
 	if err == nil && !v.Exists {
 		err = redis.Error("ERR no such key")
 	}
+
 	done := false
 	if err == nil && !bytes.Equal(from, to) {
 		done, err = c.transfer(from, to, c.db, !ifNew, true)
 	}
+
 	switch {
 	case err != nil:
 		return err
@@ -271,7 +292,7 @@ func (c *conn) rename(r *request) error {
 	return nil
 }
 
-// copy is COPY source destination [DB n] [REPLACE].
+// copy implements COPY source destination [DB n] [REPLACE].
 func (c *conn) copy(r *request) (err error) {
 	db, replace := c.db, false
 	for i := 3; i < len(r.words); i++ {
@@ -290,7 +311,7 @@ func (c *conn) copy(r *request) (err error) {
 	return c.transferOnce(r.words[1], r.words[2], db, replace, false)
 }
 
-// move is MOVE key db.
+// move implements MOVE key db.
 func (c *conn) move(r *request) error {
 	db, err := database(r.words[2])
 	if err != nil {
@@ -299,6 +320,8 @@ func (c *conn) move(r *request) error {
 	return c.transferOnce(r.words[1], r.words[1], db, false, true)
 }
 
+// transferOnce is transfer for COPY and MOVE. It refuses to transfer a key onto itself, and replies
+// with 1 if the key was transferred, or else 0.
 func (c *conn) transferOnce(from, to []byte, db int, replace, remove bool) error {
 	if db == c.db && bytes.Equal(from, to) {
 		return redis.Error("ERR source and destination objects are the same")
@@ -308,7 +331,10 @@ func (c *conn) transferOnce(from, to []byte, db int, replace, remove bool) error
 	return err
 }
 
-// transfer copies a key to another one, which may be in another database.
+// transfer copies a key's value and expiry. The source is from, in the selected database, and the
+// destination is to, in database db. If remove is set, it then deletes the source. It does nothing
+// and returns false if the source does not exist, or if the destination exists and replace is not
+// set. It refuses to replace a secret (an encrypted value) with plain text.
 func (c *conn) transfer(from, to []byte, db int, replace, remove bool) (done bool, err error) {
 	v, err := c.Get(from)
 	if err != nil || !v.Exists {
@@ -321,6 +347,7 @@ func (c *conn) transfer(from, to []byte, db int, replace, remove bool) (done boo
 	if secret.CheckReplace(old.Value, v.Bytes) != nil {
 		return false, errSecret
 	}
+
 	if err := c.set(db, to, v); err != nil {
 		return false, err
 	}

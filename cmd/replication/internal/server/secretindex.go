@@ -8,11 +8,18 @@ import (
 	"kvsh/format/secret"
 )
 
-// A secretIndex knows which keys hold secrets, so that most writes need not look up the value that they replace. That lookup
-// takes as long as the rest of a SET.
+// A secretIndex records which keys may hold secrets (encrypted values). The server refuses to
+// overwrite a secret with plain text, so without the index each SET must look up the old value,
+// which takes as long as the rest of the SET.
 //
-// The index is built in small steps while the server is busy, and it is valid only as long as every commit is the server's own.
-// Any other commit discards it. The leader of the writeQueue owns it.
+// The index is built in small steps, in key order, while the server is busy. In each column family:
+//
+//	key < next, or isComplete  examined: the key can hold a secret only if it is in keys
+//	key >= next                not examined yet: the write must look up the old value
+//
+// The server adds the secrets that it writes itself (see conn.set). It does not see what other
+// commits write, so any other commit discards the index. The index has no lock: only the leader of
+// the writeQueue, the client that is running the queued writes, uses it.
 type secretIndex struct {
 	store    engine.Store
 	rev      engine.Rev // the revision of store that the index describes
@@ -21,14 +28,15 @@ type secretIndex struct {
 
 // familySecrets is the part of a secretIndex for one column family.
 type familySecrets struct {
-	keys       map[string]bool // may hold a secret
+	keys       map[string]bool // the keys that may hold a secret
 	next       string          // the first key that has not been examined
 	isComplete bool            // all keys have been examined
 	lookups    int             // writes that the index could not answer since the last step
 }
 
-// After lookupsPerStep lookups in a family, the index examines the next stepSize bytes of it. A step takes a fraction of the time
-// of those lookups, so little is lost if the index is discarded. Tests lower both values.
+// After lookupsPerStep lookups in a family, the index examines the next stepSize bytes of the
+// family's keys and values. A step takes a fraction of the time of those lookups, so little is lost
+// if the index is discarded. Tests lower both values.
 var (
 	lookupsPerStep = 1000
 	stepSize       = 1 << 20
@@ -54,7 +62,8 @@ func (x *secretIndex) family(name string) *familySecrets {
 	return x.families[name]
 }
 
-// needsLookup reports whether key may hold a secret.
+// needsLookup reports whether key may hold a secret, so that the caller must read its value. If key
+// has not been examined yet, the call counts toward lookupsPerStep.
 func (f *familySecrets) needsLookup(key []byte) bool {
 	if f.isComplete || string(key) < f.next {
 		return f.keys[string(key)]
@@ -63,7 +72,9 @@ func (f *familySecrets) needsLookup(key []byte) bool {
 	return true
 }
 
-// extend does a step in each family that is due for one. It takes no lock. After an error, the remaining keys are still looked up.
+// extend runs one step in each family that is due for one. It uses read transactions, and so does
+// not hold the write lock. It ignores errors, because keys that were not examined are still looked
+// up.
 func (x *secretIndex) extend(ctx context.Context, store engine.Store) {
 	for name, f := range x.families {
 		if f.lookups < lookupsPerStep {
@@ -77,6 +88,8 @@ func (x *secretIndex) extend(ctx context.Context, store engine.Store) {
 	}
 }
 
+// step examines about stepSize bytes of entries from f.next on. The scan only lends its entries, so
+// the keys that are kept must be cloned.
 func (f *familySecrets) step(tx engine.Tx) error {
 	size := 0
 	for e, err := range tx.Scan(engine.Range{From: f.next, Borrow: true}) {

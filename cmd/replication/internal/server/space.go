@@ -10,6 +10,10 @@ import (
 	"kvsh/format/secret"
 )
 
+// Package redis implements the string commands on top of a small interface, redis.Space. A conn
+// implements that interface with its current transaction, in the column family of the Redis
+// database that the client has selected.
+
 // familyName returns the column family of a database.
 func (s *Server) familyName(db int) string {
 	if db > 0 {
@@ -18,7 +22,8 @@ func (s *Server) familyName(db int) string {
 	return s.Family
 }
 
-// family returns the transaction in the column family of a database.
+// family returns the current transaction, scoped to the column family of database db. If the store
+// has failed and there is no transaction, it returns that failure.
 func (c *conn) family(db int) (engine.Tx, error) {
 	if c.tx == nil {
 		return nil, c.storeErr
@@ -29,7 +34,8 @@ func (c *conn) family(db int) (engine.Tx, error) {
 	return c.tx, nil
 }
 
-// Get implements redis.Space.
+// Get returns the value of key, or the zero Value if there is none. It returns errLong if the value
+// and the replies that are already buffered would exceed maxAnswer.
 func (c *conn) Get(key []byte) (redis.Value, error) {
 	e, err := c.entry(c.db, key)
 	if e.Key == "" || err != nil {
@@ -45,10 +51,12 @@ func (c *conn) Get(key []byte) (redis.Value, error) {
 	return v, nil
 }
 
-// entry returns the entry of a key, or one without a key if there is none.
+// entry returns the entry of key in database db, or the zero Entry if the key does not exist.
+// Before it reads a large value, it may wait for other readers; see acquireSlotForValue.
 func (c *conn) entry(db int, key []byte) (engine.Entry, error) {
 	tx, err := c.family(db)
-	if err != nil || len(key) == 0 { // Redis knows the empty key
+	// Redis allows the empty key. The store does not, so that key reads as missing.
+	if err != nil || len(key) == 0 {
 		return engine.Entry{}, err
 	}
 	if err := c.acquireSlotForValue(tx, string(key)); err != nil {
@@ -66,10 +74,13 @@ const errLong redis.Error = "ERR the answer is too long"
 // Set implements redis.Space.
 func (c *conn) Set(key []byte, v redis.Value) error { return c.set(c.db, key, v) }
 
+// set writes the value and expiry of key in database db. It does not check whether it replaces a
+// secret (an encrypted value), but it records a new secret in the secretIndex.
 func (c *conn) set(db int, key []byte, v redis.Value) error {
 	if known := c.knownSecrets(db); known != nil && secret.Is(v.Bytes) {
 		known.keys[string(key)] = true
 	}
+
 	tx, err := c.family(db)
 	switch {
 	case err != nil:

@@ -8,15 +8,23 @@ import (
 	"kvsh/format/redis"
 )
 
-// A watchedKey is a key that must not change before EXEC.
+// This file implements Redis transactions. After MULTI, commands are only queued on the connection.
+// EXEC then runs the whole queue within one transaction of the store, so no lock is held while the
+// server waits for the client's next command.
+//
+// WATCH adds an optimistic check. It records the version of each key, and EXEC runs nothing if one
+// of the versions has changed. Unlike in Redis, a missing key that is created and deleted again
+// before EXEC counts as unchanged.
+
+// A watchedKey is a key with the version that it must still have at EXEC.
 type watchedKey struct {
 	db    int
 	key   string
-	rev   engine.Rev   // engine.Newest: it did not exist
-	stamp engine.Stamp // after a restore, another value can have the same revision
+	rev   engine.Rev   // the revision of the key's last write, or engine.Newest if it is missing
+	stamp engine.Stamp // the time of that write, because a restore can reuse a revision
 }
 
-// look returns a key as it is now.
+// look returns the current version of a key.
 func (c *conn) look(db int, key string) (watchedKey, error) {
 	e, err := c.entry(db, []byte(key))
 	if e.Key == "" {
@@ -29,6 +37,7 @@ func (c *conn) watch(r *request) error {
 	if c.inMulti {
 		return redis.Error("ERR WATCH inside MULTI is not allowed")
 	}
+
 	c.announceKeys(r)
 	for _, word := range r.words[1:] {
 		w, err := c.look(c.db, string(word))
@@ -59,10 +68,11 @@ func (c *conn) multi(*request) error {
 	return nil
 }
 
-// wordSize is the memory that a word takes beside its bytes, with its part of the lists that it is in.
+// wordSize estimates the overhead in bytes of keeping a word, such as its slice header.
 const wordSize = 96
 
-// remember counts a word that is kept for EXEC. It returns an error if there are too many.
+// remember accounts for the memory of a watched key or a queued word. It returns an error once the
+// total exceeds the largest transaction.
 func (c *conn) remember(word []byte) error {
 	if c.remembered += len(word) + wordSize; c.remembered > engine.MaxTxSize {
 		return redis.Error("ERR the transaction is too large")
@@ -70,7 +80,8 @@ func (c *conn) remember(word []byte) error {
 	return nil
 }
 
-// enqueue keeps a command for EXEC.
+// enqueue queues a command for EXEC. It copies the words, because the input buffer will be reused.
+// If the queue grows too large, enqueue drops it, and EXEC will fail.
 func (c *conn) enqueue(r *request) error {
 	words := make([][]byte, len(r.words))
 	for i, word := range r.words {
@@ -99,10 +110,15 @@ func (c *conn) discard(*request) error {
 	return nil
 }
 
+// exec implements EXEC. It replies with an array of the queued commands' replies, or with a null
+// array if a watched key has changed. As in Redis, a command that fails with a redis.Error does not
+// stop the others; runOrRollBack makes an exception for errLong. Any other error rolls back all of
+// the commands.
 func (c *conn) exec(*request) error {
 	if !c.inMulti {
 		return redis.Error("ERR EXEC without MULTI")
 	}
+
 	aborted, queue, watched := c.aborted, c.queue, c.watched
 	writes := c.needs == toWrite
 	c.endMulti()
@@ -135,11 +151,12 @@ func (c *conn) exec(*request) error {
 	return nil
 }
 
-// errLongExec rolls back the transaction, because it is not a redis.Error.
+// errLongExec is like errLong, but rolls back the transaction, because it is not a redis.Error.
 var errLongExec = errors.New("the answer is too long")
 
-// runOrRollBack runs a command of an EXEC that writes. It fails the whole EXEC if the answers
-// cannot be sent, because the writes may destroy the values that the client has asked for.
+// runOrRollBack runs one command of an EXEC that writes. It fails the whole EXEC if the replies are
+// too long to be sent. Otherwise a queue such as GET k, DEL k could destroy a value that the client
+// never receives.
 func (c *conn) runOrRollBack(r *request) error {
 	err := r.run(c, r)
 	wouldBeDisconnected := cap(c.out.Buf) > maxMemory

@@ -17,12 +17,19 @@ type groupStore interface {
 	UpdateGroup(ctx context.Context, fn func(*local.Group)) error
 }
 
-// A writeQueue lets one client, the leader, run the transactions of all clients that are waiting to write (flat combining;
-// Hendler et al., 2010). The store would give them a common fsync anyway, but it would wake each client twice: for its turn,
-// and after the commit.
+// A writeQueue lets one client, the leader, run the transactions of all clients that are waiting to
+// write (flat combining; Hendler et al., 2010). The store would give them a common fsync anyway,
+// but it would wake each client twice: for its turn, and after the commit.
+//
+// A client appends its write to the queue and sleeps. If there is no leader, it becomes the leader:
+//
+//  1. lead starts a group, which takes the store's write lock. If that fails, see dissolve.
+//  2. runWaiting runs queued writes, its own first, until none is left or the group is full.
+//  3. The store commits the group.
+//  4. endGroup wakes the members, and makes the first client still waiting the next leader.
 type writeQueue struct {
 	mu        sync.Mutex
-	waiting   []*queuedWrite // the first one is the leader's, until it has run
+	waiting   []*queuedWrite // in order of arrival; a new leader's own write is first
 	hasLeader bool
 
 	secrets secretIndex // only the leader uses it
@@ -36,23 +43,26 @@ type queuedWrite struct {
 	woken chan wakeReason
 
 	err      error
-	panicked string // the value and the stack, if fn has met a bug
+	panicked string // the panic value and the stack trace, if fn has panicked
 }
 
+// A wakeReason tells a waiting client what to do next.
 type wakeReason uint8
 
 const (
-	isDone   wakeReason = iota // err is the result
-	mustLead                   // the write is the first in the queue
-	runAlone                   // the leader could not start a group
+	isDone   wakeReason = iota // return queuedWrite.err
+	mustLead                   // become the leader, because the write is first in the queue
+	runAlone                   // call store.Update, because the leader could not start a group
 )
 
-// update is store.Update.
+// update runs fn in a write transaction like store.Update, and returns after the commit. If the
+// store supports groups, fn may run on another client's goroutine.
 func (q *writeQueue) update(ctx context.Context, store engine.Store, fn func(engine.Tx) error) error {
 	groups, ok := store.(groupStore)
 	if !ok {
 		return store.Update(ctx, fn)
 	}
+
 	w := &queuedWrite{ctx: ctx, store: store, fn: fn, woken: make(chan wakeReason, 1)}
 	q.mu.Lock()
 	q.waiting = append(q.waiting, w)
@@ -65,11 +75,12 @@ func (q *writeQueue) update(ctx context.Context, store engine.Store, fn func(eng
 	reason := <-w.woken
 	if reason == mustLead {
 		q.lead(groups, w)
+		// lead has sent the result of this write too, like any other member's.
 		reason = <-w.woken
 	}
 	switch {
 	case w.panicked != "":
-		panic(w.panicked) // disconnects this client, and not the leader
+		panic(w.panicked) // Panic here, so that this client is disconnected and not the leader.
 	case reason == runAlone:
 		return store.Update(ctx, fn)
 	}
@@ -121,10 +132,12 @@ func (q *writeQueue) next(store engine.Store) *queuedWrite {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.waiting) == 0 {
+		// Yield once, so that clients whose commands have already arrived can join the group.
 		q.mu.Unlock()
-		runtime.Gosched() // the clients whose commands have arrived get the time to join
+		runtime.Gosched()
 		q.mu.Lock()
 	}
+
 	if len(q.waiting) == 0 || q.waiting[0].store != store {
 		return nil
 	}
@@ -133,12 +146,15 @@ func (q *writeQueue) next(store engine.Store) *queuedWrite {
 	return w
 }
 
+// runIn runs the write as a transaction of g, and stores its error or panic in w. The transaction
+// gets the index of secrets, which advances to the new revision if the write succeeds.
 func (w *queuedWrite) runIn(g *local.Group, secrets *secretIndex) {
 	defer func() {
 		if p := recover(); p != nil {
 			w.panicked = fmt.Sprintf("%v\n%s", p, debug.Stack())
 		}
 	}()
+
 	rev, err := g.Update(w.ctx, func(tx engine.Tx) error {
 		secrets.discardUnlessAt(w.store, tx.Rev())
 		return w.fn(indexedTx{tx, secrets})
@@ -157,7 +173,8 @@ func (q *writeQueue) endGroup(group *writeGroup, commitErr error) {
 	}
 	group.hasEnded = true
 	if commitErr != nil {
-		// Another process may reuse the revisions of this group.
+		// The index describes a revision that may not have been committed. Another process may
+		// reuse that revision for other writes, so discard the index.
 		q.secrets = secretIndex{}
 	}
 
@@ -185,8 +202,8 @@ func (q *writeQueue) dissolve(startErr error) {
 	q.waiting = nil
 	q.hasLeader = false
 
-	// If the followers became the leader one by one, each would wait for a busy database after all
-	// the others.
+	// Let the followers wait for the store concurrently. If they became the leader one by one,
+	// their waits for a busy database would add up.
 	for _, w := range followers {
 		w.woken <- runAlone
 	}
