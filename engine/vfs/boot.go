@@ -6,16 +6,19 @@ import (
 	"io/fs"
 )
 
-// A BootID identifies a disk and one start of the machine, see BootOf. The zero BootID means unknown.
+// A BootID identifies a disk together with one boot of the machine. The zero BootID means unknown.
+//
+// Bytes that were written but not synced can be read for as long as the id stays the same. After a
+// restart, or on a copy of the disk, they may be missing. So a file that is never synced can record
+// the id, and a reader that finds the current id in it knows that the file is up to date.
 type BootID [16]byte
 
-// BootOf returns the id of the disk of dir and of the last start of the machine. As long as the id
-// stays the same, bytes that were written but not synced can still be read. After a restart, or on a
-// copy of the disk, they may be missing.
+// BootOf returns the BootID of the disk that holds dir, for the current boot. If dir does not exist
+// yet, it uses the parent of dir. It returns the zero BootID if the id cannot be determined.
 func BootOf(dir *Dir) BootID {
 	info, err := dir.Stat(".")
 	if errors.Is(err, fs.ErrNotExist) {
-		info, err = dir.Stat("..") // dir does not exist yet
+		info, err = dir.Stat("..")
 	}
 	if err != nil {
 		return BootID{}
@@ -23,7 +26,9 @@ func BootOf(dir *Dir) BootID {
 	return currentBoot(info)
 }
 
-// on returns the id for one disk, which two numbers identify. The zero id stays zero.
+// on mixes the identity of a disk into the kernel's boot id, so that different disks get different
+// ids. device is the device number. sequence tells apart disks that had that number one after the
+// other, and is 0 if unknown. The zero id stays zero.
 func (id BootID) on(device, sequence uint64) BootID {
 	if id != (BootID{}) {
 		le := binary.LittleEndian

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// currentBoot returns the id of the disk of a file and of the last start of the machine, at which the
-// kernel has chosen a random id.
+// currentBoot returns the BootID for the file that info describes. It combines the random id that
+// the kernel chose at boot with the file's device number. It returns the zero BootID, which means
+// unknown, if the kernel has no such id.
 func currentBoot(info fs.FileInfo) (id BootID) {
 	b, err := unix.SysctlRaw("kern.boot_id") // FreeBSD 13 and later
 	if err != nil {
@@ -24,9 +25,10 @@ func currentBoot(info fs.FileInfo) (id BootID) {
 	if err != nil || len(b) != len(id) {
 		return id
 	}
+
 	id = BootID(b)
 	if of, ok := info.Sys().(*syscall.Stat_t); ok {
-		id = id.on(uint64(of.Dev), 0)
+		id = id.on(uint64(of.Dev), 0) // 0: the disk has no sequence number, unlike on Linux
 	}
 	return id
 }

@@ -11,13 +11,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// currentBoot returns the id of the disk of a file and of the last start of the machine, at which the
-// kernel has chosen a random id.
+// currentBoot returns the BootID for the file that info describes. It combines the random UUID that
+// the kernel chose at boot with the identity of the file's disk. It returns the zero BootID, which
+// means unknown, if the UUID cannot be read.
 func currentBoot(info fs.FileInfo) (id BootID) {
 	b, err := hex.DecodeString(strings.ReplaceAll(readLine("/proc/sys/kernel/random/boot_id"), "-", ""))
 	if err != nil || len(b) != len(id) {
 		return id
 	}
+
 	id = BootID(b)
 	if of, ok := info.Sys().(*syscall.Stat_t); ok {
 		id = id.on(of.Dev, diskSequence(of.Dev))
@@ -30,25 +32,29 @@ func currentBoot(info fs.FileInfo) (id BootID) {
 // before Linux 5.15, and for a file system without a disk of its own.
 func diskSequence(device uint64) uint64 {
 	if unix.Major(device) == 0 {
-		return 0
+		return 0 // an anonymous device, such as tmpfs
 	}
+
 	dir := fmt.Sprintf("/sys/dev/block/%d:%d/", unix.Major(device), unix.Minor(device))
 	text := readLine(dir + "diskseq")
 	if text == "" {
-		text = readLine(dir + "../diskseq") // of a partition
+		// The device may be a partition. Its parent directory describes the whole disk.
+		text = readLine(dir + "../diskseq")
 	}
 	n, _ := strconv.ParseUint(text, 10, 64)
 	return n
 }
 
-// readLine returns the line in a file of /proc or /sys, or "". It does not use package
-// os, which would start its poller for such a file and slow down every command.
+// readLine returns the content of a one-line file in /proc or /sys, up to 64 bytes and without
+// surrounding white space, or "" after an error. It does not use package os, which would start its
+// poller for such a file and slow down every command.
 func readLine(path string) string {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return ""
 	}
 	defer unix.Close(fd)
+
 	var text [64]byte
 	n, err := unix.Read(fd, text[:])
 	for err == unix.EINTR {

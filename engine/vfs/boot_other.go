@@ -4,6 +4,6 @@ package vfs
 
 import "io/fs"
 
-// currentBoot returns the zero id, which means unknown. So every open reads the entire tail of the log,
-// as after a restart of the machine.
+// currentBoot returns the zero BootID, which means unknown. Without an id, a restart of the machine
+// cannot be ruled out, so every open of a database reads the entire tail of its log.
 func currentBoot(fs.FileInfo) BootID { return BootID{} }

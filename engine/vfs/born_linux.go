@@ -2,7 +2,8 @@ package vfs
 
 import "golang.org/x/sys/unix"
 
-// BornAt returns when a directory was created, in Unix nanoseconds. It is 0 if the file system does not know that.
+// BornAt returns the creation time of the directory at path, in Unix nanoseconds. It returns 0 if
+// statx fails, or if the file system does not record creation times.
 func BornAt(path string) int64 {
 	var s unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BTIME, &s); err != nil || s.Mask&unix.STATX_BTIME == 0 {

@@ -2,5 +2,5 @@
 
 package vfs
 
-// BornAt returns 0: the time when a directory was created is not known.
+// BornAt returns 0, which means that the creation time of the directory is unknown on this system.
 func BornAt(string) int64 { return 0 }

@@ -4,5 +4,5 @@ package vfs
 
 import "io/fs"
 
-// LockHolder returns 0, which means that the process is not known.
+// LockHolder returns pid 0, which means that the holder of a file's lock is unknown on this system.
 func LockHolder(fs.FileInfo) (pid int, program string) { return 0, "" }

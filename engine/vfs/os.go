@@ -9,19 +9,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NoFollow is a flag of OpenFile. With it, opening a symbolic link is an error. It is used for the files
-// of a database, so that a link in its directory cannot make kvsh read or write other files.
+// NoFollow is a flag of OpenFile. With it, opening a symbolic link is an error. It is used for the
+// files of a database, so that a link in its directory cannot make kvsh read or write other files.
 const NoFollow = unix.O_NOFOLLOW
 
-// osOpen opens the file or directory at path. It returns an error for anything else, such as a pipe.
-// Errors have name as their path. O_NONBLOCK is there so that opening a pipe does not wait for the
-// other end. osOpen removes the flag before package os gets the descriptor: otherwise os would start
-// its poller, although regular files cannot be polled.
+// osOpen opens the file or directory at path. It returns an error for anything else, such as a
+// pipe. name is the path that errors show, both now and in later calls of the file.
 func osOpen(path, name string, flag int, perm fs.FileMode) (File, error) {
+	// The path of an Unlinked, a temporary file without a name, is known only to this package.
 	if f := unlinkedAt(path); f != nil {
 		return reopen(f, name)
 	}
 
+	// O_NONBLOCK keeps the open of a pipe from waiting for the other end.
 	fd, err := unix.Open(path, flag|unix.O_NONBLOCK|unix.O_CLOEXEC, uint32(perm.Perm()))
 	for err == unix.EINTR {
 		fd, err = unix.Open(path, flag|unix.O_NONBLOCK|unix.O_CLOEXEC, uint32(perm.Perm()))
@@ -32,6 +32,9 @@ func osOpen(path, name string, flag int, perm fs.FileMode) (File, error) {
 		}
 		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
 	}
+
+	// Clear O_NONBLOCK before package os gets the descriptor. Otherwise os would start its poller,
+	// although regular files cannot be polled.
 	if _, err := unix.FcntlInt(uintptr(fd), unix.F_SETFL, flag); err != nil {
 		unix.Close(fd)
 		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
@@ -65,8 +68,8 @@ func (osFS) Stat(name string) (fs.FileInfo, error) {
 	return os.Stat(name)
 }
 
-// SyncDir implements FS. Some file systems, such as SMB shares, cannot sync a directory and return EINVAL. Their names
-// are as durable as they can be, so that is not an error.
+// SyncDir implements FS. Some file systems, such as SMB shares, cannot sync a directory and return
+// EINVAL. Nothing more can be done to make their names durable, so SyncDir ignores that error.
 func (osFS) SyncDir(name string) error {
 	d, err := os.Open(name)
 	if err != nil {
@@ -79,8 +82,8 @@ func (osFS) SyncDir(name string) error {
 	return nil
 }
 
-// Sync implements File. On macOS, package os uses F_FULLFSYNC, and falls back to fsync only after ENOTSUP. Some network
-// and exFAT volumes return ENOTTY instead.
+// Sync implements File. On macOS, package os uses F_FULLFSYNC, and falls back to fsync only after
+// ENOTSUP. Some network and exFAT volumes return ENOTTY instead, so Sync falls back after that too.
 func (f osFile) Sync() error {
 	err := f.File.Sync()
 	if !errors.Is(err, unix.ENOTTY) {
@@ -94,6 +97,7 @@ func (f osFile) Sync() error {
 
 func (f osFile) Map(size int, whole bool) ([]byte, func() error, error) {
 	if size == 0 {
+		// mmap rejects a length of 0.
 		return nil, func() error { return nil }, nil
 	}
 	data, err := unix.Mmap(int(f.Fd()), 0, size, unix.PROT_READ, unix.MAP_SHARED)
@@ -107,7 +111,7 @@ func (f osFile) Map(size int, whole bool) ([]byte, func() error, error) {
 	return data, func() error { return unix.Munmap(data) }, nil
 }
 
-// AdviseScan implements ScanAdvisor.
+// AdviseScan implements ScanAdvisor. It restores the read-ahead that Map has turned off.
 func (osFile) AdviseScan(mapping []byte) { _ = unix.Madvise(mapping, unix.MADV_NORMAL) }
 
 // DropPages implements PageDropper.
@@ -139,8 +143,9 @@ func (f osFile) Unlock() error {
 	return nil
 }
 
-// GiveTo makes a file that root has created belong to the owner of another file, who could not read it otherwise. It does
-// nothing for other users, and on file systems that do not allow it.
+// GiveTo gives f, which root has created, the owner and group of the file that like describes. That
+// owner could not read f otherwise. GiveTo does nothing if the process is not root, if like is nil
+// or belongs to root, or if the file system does not allow the change.
 func GiveTo(f File, like fs.FileInfo) {
 	file, isOS := f.(osFile)
 	if !isOS || like == nil || os.Geteuid() != 0 {

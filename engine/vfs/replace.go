@@ -7,12 +7,17 @@ import (
 	"os"
 )
 
-// clearTemp removes a temporary file that a crash has left, if path exists. On a file system without a
-// journal, a power failure during a rename can leave temp as a second name of the file at path. Then
-// writing to temp would destroy that file.
+// This file has helpers that read, write or copy a whole file on any FS. Those that write sync the
+// file's content, but not its directory: a new name is durable only after the caller's SyncDir.
+
+// clearTemp removes the temporary file temp that a crash may have left, if path exists. On a file
+// system without a journal, a power failure during a rename can leave temp as a second name of the
+// file at path. Writing to temp would then destroy that file.
 func clearTemp(fsys FS, temp, path string) error {
 	if _, err := fsys.Stat(path); err != nil {
-		return nil // if the error is not fs.ErrNotExist, the rename will fail too
+		// If path does not exist, there is nothing to destroy. After any other error, the caller's
+		// rename will fail too.
+		return nil
 	}
 	if err := fsys.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -20,14 +25,15 @@ func clearTemp(fsys FS, temp, path string) error {
 	return nil
 }
 
-// Replace replaces the content of a file in one step, so that a crash leaves either the old content or
-// the new. It writes and syncs a temporary file, and renames it. The new content is durable after the
-// caller has synced the directory.
+// Replace atomically replaces the content of a file, so that a crash leaves either the old content
+// or the new. It writes and syncs path+".new", and renames that file, so calls for the same path
+// must not overlap. The new content is durable after the caller has synced the directory.
 func Replace(fsys FS, path string, content []byte) error {
 	temp := path + ".new"
 	if err := clearTemp(fsys, temp, path); err != nil {
 		return err
 	}
+
 	err := WriteNew(fsys, temp, content)
 	if err == nil {
 		err = fsys.Rename(temp, path)
@@ -41,14 +47,15 @@ func Replace(fsys FS, path string, content []byte) error {
 // maxSmallFile is the largest file that ReadFrom reads, in bytes.
 const maxSmallFile = 256 << 20
 
-// ReadFrom reads a small file, such as a segment of the log, from an offset to its end. After a read error, it also returns
-// the bytes before the ones that could not be read.
+// ReadFrom reads a small file, such as a segment of the log, from offset to its end. If a read
+// fails, it returns the bytes read so far along with the error.
 func ReadFrom(fsys FS, path string, offset int64) ([]byte, error) {
 	f, err := fsys.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -56,6 +63,7 @@ func ReadFrom(fsys FS, path string, offset int64) ([]byte, error) {
 	if !info.Mode().IsRegular() || info.Size() > maxSmallFile {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("not a regular file, or too large")}
 	}
+
 	b := make([]byte, max(info.Size()-offset, 0))
 	n, err := f.ReadAt(b, offset)
 	if errors.Is(err, io.EOF) {
@@ -74,7 +82,8 @@ func WriteNew(fsys FS, path string, content []byte) error {
 	return Finish(f, err)
 }
 
-// Finish syncs and closes a file after a write. err is the error of the write: then Finish only closes the file.
+// Finish syncs and closes a file after a write, whose result is err. If err is not nil, Finish
+// skips the sync. It returns err joined with its own errors.
 func Finish(f File, err error) error {
 	if err == nil {
 		err = f.Sync()
@@ -82,7 +91,8 @@ func Finish(f File, err error) error {
 	return errors.Join(err, f.Close())
 }
 
-// SyncFile syncs a file that another process may have written.
+// SyncFile opens a file read-only and syncs it. It is for a file that another process may have
+// written.
 func SyncFile(fsys FS, path string) error {
 	f, err := fsys.OpenFile(path, 0, 0)
 	if err != nil {
@@ -91,7 +101,8 @@ func SyncFile(fsys FS, path string) error {
 	return Finish(f, nil)
 }
 
-// Copy writes the content of an open file to a new file, and syncs it.
+// Copy writes the content of an open file to a new file at path, and syncs it. It fails if path
+// exists.
 func Copy(in File, fsys FS, path string) error {
 	info, err := in.Stat()
 	if err != nil {
@@ -101,6 +112,8 @@ func Copy(in File, fsys FS, path string) error {
 	if err != nil {
 		return err
 	}
+
+	// The struct hides any ReadFrom method of out, so that io.Copy calls Write.
 	_, err = io.Copy(struct{ io.Writer }{out}, io.NewSectionReader(in, 0, info.Size()))
 	return Finish(out, err)
 }
