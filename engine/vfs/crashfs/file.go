@@ -9,17 +9,21 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A File is an open file or folder of an FS. It also has the methods of os.File that tidwall/wal calls.
+// A File is an open file or folder of an FS. It wraps a file of vfs.Memory, and appends its writes,
+// truncations and syncs to the FS's history of calls. Before a read, it calls FS.BeforeRead.
+//
+// It also stands in for os.File in crash tests of tidwall/wal, the library that appends to the log,
+// so it has the methods of os.File that this library calls.
 type File struct {
 	vfs.File
-	s      *FS
-	ino    Ino
+	s      *FS // the file system that records the calls
+	ino    Ino // the number that identifies the file in those records
 	path   string
 	silent bool  // writes are not recorded
 	offset int64 // where the next Write begins; guarded by s.mu
 }
 
-// Name is as in os.File.
+// Name returns the path with which the file was opened.
 func (f *File) Name() string { return f.path }
 
 // ReadAt implements vfs.File.
@@ -56,6 +60,7 @@ func (f *File) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// write writes b at offset, and records a copy of it. The caller holds f.s.mu.
 func (f *File) write(b []byte, offset int64) (int, error) {
 	n, err := f.File.WriteAt(b, offset)
 	if n > 0 && !f.silent {
@@ -64,7 +69,7 @@ func (f *File) write(b []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// Seek is as in os.File.
+// Seek sets the offset of the next Write, as in os.File.
 func (f *File) Seek(offset int64, whence int) (int64, error) {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
@@ -72,6 +77,7 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	switch whence {
 	case io.SeekCurrent:
 		offset += f.offset
@@ -85,7 +91,7 @@ func (f *File) Seek(offset int64, whence int) (int64, error) {
 	return offset, nil
 }
 
-// Truncate implements vfs.File.
+// Truncate implements vfs.File. A call that leaves the size unchanged is not recorded.
 func (f *File) Truncate(size int64) error {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()
@@ -99,7 +105,8 @@ func (f *File) Truncate(size int64) error {
 	return err
 }
 
-// Sync implements vfs.File.
+// Sync implements vfs.File. If FS.FailSync says so, it fails with EIO and records an OpLost, after
+// which a power failure may lose the writes since the last sync.
 func (f *File) Sync() error {
 	f.s.mu.Lock()
 	defer f.s.mu.Unlock()

@@ -1,10 +1,11 @@
-// Package crashfs tests programs for crashes. Its file system, [FS], is in memory and records every call
-// that changes it. From this [History], [History.States] computes the disks that a crash after any of the
-// calls may leave. A [Model] says what a crash may lose.
+// Package crashfs tests programs for crashes. Its file system, [FS], is in memory and records every
+// call that changes it. A test runs the program on an FS from [Mount]. For any moment of that run,
+// [History.States] computes the disks that a crash may leave, and a [Model] says what the crash may
+// lose. The test then mounts each of those disks, and checks that the program recovers.
 //
-// An FS is a vfs.FS. For a library that calls package os itself, this package also has the functions of
-// packages os and io/ioutil, which find the FS by its path. So such a library runs on an FS after two of its
-// import lines are changed.
+// An FS is a vfs.FS. For a library that calls package os itself, this package also has the
+// functions of packages os and io/ioutil, which find the FS by its path. So such a library runs on
+// an FS after two of its import lines are changed.
 //
 // Other programs should not use this package.
 package crashfs
@@ -21,7 +22,8 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// mountPoint is the folder of all mounts. It does not exist on the real disk.
+// mountPoint is the folder in which each FS gets a numbered path, such as /crashfs/7. It does not
+// exist on the real disk.
 const mountPoint = "/crashfs/"
 
 var (
@@ -29,30 +31,34 @@ var (
 	mountCount atomic.Int64
 )
 
-// An FS is a vfs.Memory that records each call that changes it.
+// An FS is a vfs.Memory that records each call that changes it, as an Op. An Op identifies a file
+// or folder by an inode number (Ino), which a rename does not change. vfs.Memory has no such
+// numbers, so the FS assigns them.
 type FS struct {
-	// BeforeRead, if not nil, is called before each call that reads. It may call Play to do what
-	// another process does meanwhile. Set it before the FS is used.
+	// BeforeRead, if not nil, is called before each call that reads. It may call Play to simulate
+	// the concurrent changes of another process. Set it before the FS is used.
 	BeforeRead func()
 
-	// FailSync, if not nil, says whether the next sync of a file fails, see OpLost. Set it before the FS is used.
+	// FailSync, if not nil, is called for each sync of a file, and makes it fail by returning true;
+	// see OpLost. Set it before the FS is used.
 	FailSync func(path string) bool
 
 	mem    *vfs.Memory
-	path   string // where the FS is mounted, without a slash at the end
-	base   *Disk
+	path   string          // where the FS is mounted, without a slash at the end
+	base   *Disk           // the disk that was mounted
 	silent map[string]bool // base names of files whose writes are not recorded
 
 	mu    sync.Mutex       // guards everything below; held during a change and its recording
-	inos  map[any]Ino      // by FileInfo.Sys
+	inos  map[any]Ino      // the number of each file and folder, keyed by FileInfo.Sys
 	files map[Ino]vfs.File // the files of base, and those that Play has created
 	dirs  map[Ino]string   // the paths of the folders of base, and of those that Play has created
-	ops   []Op
-	next  Ino // the greatest Ino so far
+	ops   []Op             // the recorded calls
+	next  Ino              // the greatest Ino so far
 }
 
-// Mount returns a file system with the content of a disk. Call Unmount when it is no longer needed. Writes to
-// files with one of the silent base names are not recorded, because such files are only for people.
+// Mount returns a file system with the content of a disk. Call Unmount when it is no longer needed.
+// silent lists the base names of files that only people read. Writes to those files are not
+// recorded.
 func Mount(d *Disk, silent ...string) *FS {
 	id := fmt.Sprint(mountCount.Add(1))
 	s := &FS{
@@ -62,11 +68,13 @@ func Mount(d *Disk, silent ...string) *FS {
 	for _, base := range silent {
 		s.silent[base] = true
 	}
+
 	must(s.mem.Mkdir(filepath.Dir(s.path), 0o700))
 	must(s.mem.Mkdir(s.path, 0o700))
 	s.dirs[Root] = s.path
 	s.number(s.path, Root)
 	s.fill(Root)
+
 	// A crash may have left files and folders without a name. Do not use their numbers again.
 	for ino := range d.Files {
 		s.next = max(s.next, ino)
@@ -74,11 +82,12 @@ func Mount(d *Disk, silent ...string) *FS {
 	for _, ino := range d.Names {
 		s.next = max(s.next, ino)
 	}
+
 	mounts.Store(id, s)
 	return s
 }
 
-// fill creates the files and folders in a folder of the disk.
+// fill recursively creates the files and folders that s.base has in the folder dir.
 func (s *FS) fill(dir Ino) {
 	for at, ino := range s.base.Names {
 		if at.Dir != dir {
@@ -98,7 +107,7 @@ func (s *FS) fill(dir Ino) {
 	}
 }
 
-// must panics after a call that cannot fail has failed.
+// must panics if err is not nil. It is for calls that fail only because of a bug.
 func must(err error) {
 	if err != nil {
 		panic(err)
@@ -125,11 +134,13 @@ func (s *FS) History() *History {
 	return &History{Base: s.base, Ops: slices.Clone(s.ops)}
 }
 
-// Play repeats a recorded call, without recording it again. Its files and folders must be on the disk that
-// was mounted, or created by Play.
+// Play applies a recorded call to the file system, without recording it again. The call's files and
+// folders must be on the disk that was mounted, or have been created by Play. Syncs have no effect.
+// Play panics if the call fails.
 func (s *FS) Play(o Op) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	path, err := s.pathOf(o.At), error(nil)
 	switch o.Kind {
 	case OpCreate:
@@ -155,7 +166,7 @@ func (s *FS) Play(o Op) {
 	must(err)
 }
 
-// moved updates the paths of the folders after one of them was renamed.
+// moved recomputes s.dirs after a rename or an exchange, which may have moved a folder.
 func (s *FS) moved() {
 	var walk func(path string)
 	walk = func(path string) {
@@ -171,10 +182,10 @@ func (s *FS) moved() {
 	walk(s.path)
 }
 
-// pathOf returns the path of a name.
+// pathOf returns the path of a folder entry. The folder must be in s.dirs.
 func (s *FS) pathOf(at Name) string { return s.dirs[at.Dir] + "/" + at.Base }
 
-// number gives the file or folder at a path the number ino, and returns it.
+// number assigns the number ino to the file or folder at path, and returns ino.
 func (s *FS) number(path string, ino Ino) Ino {
 	info, err := s.mem.Stat(path)
 	must(err)
@@ -183,7 +194,7 @@ func (s *FS) number(path string, ino Ino) Ino {
 	return ino
 }
 
-// ino returns the number of the file or folder at a path. It is 0 if there is none.
+// ino returns the number of the file or folder at path, or 0 (the same as Root) if there is none.
 func (s *FS) ino(path string) Ino {
 	info, err := s.mem.Stat(path)
 	if err != nil {
@@ -192,12 +203,13 @@ func (s *FS) ino(path string) Ino {
 	return s.inos[info.Sys()]
 }
 
-// name returns the name at a path.
+// name converts a path to a folder entry: the number of the parent folder and the last element.
 func (s *FS) name(path string) Name {
 	return Name{Dir: s.ino(filepath.Dir(path)), Base: filepath.Base(path)}
 }
 
-// done records a call if it succeeded.
+// done records the call that o describes if its result, err, is nil, and returns err. o is a
+// function so that it can look at the effect of the call. The caller holds mu.
 func (s *FS) done(err error, o func() Op) error {
 	if err == nil {
 		s.ops = append(s.ops, o())
@@ -205,7 +217,7 @@ func (s *FS) done(err error, o func() Op) error {
 	return err
 }
 
-// reading calls BeforeRead.
+// reading calls BeforeRead, if it is set. The caller must not hold mu, which Play locks.
 func (s *FS) reading() {
 	if s.BeforeRead != nil {
 		s.BeforeRead()
@@ -224,10 +236,12 @@ func (s *FS) OpenFile(path string, flag int, _ fs.FileMode) (vfs.File, error) {
 	return f, nil
 }
 
+// open opens a file, and records an OpCreate or an OpTruncate if the flags had that effect.
 func (s *FS) open(path string, flag int) (*File, error) {
 	if flag&os.O_CREATE == 0 {
 		s.reading()
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before, errBefore := s.mem.Stat(path)
@@ -235,6 +249,7 @@ func (s *FS) open(path string, flag int) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if errBefore != nil {
 		s.ops = append(s.ops, Op{Kind: OpCreate, Ino: s.number(path, s.next+1), At: s.name(path)})
 	}

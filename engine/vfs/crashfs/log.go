@@ -5,7 +5,18 @@ import (
 	"slices"
 )
 
-// An Ino is the number of a file or folder. It never changes, and no other file gets it.
+// This file defines the record that a crash test works from. A History is a Disk and the list of
+// calls (Ops) made on it. As in a Unix file system, a file is identified by an inode number and not
+// by a path, so that its name and its content can reach the disk separately. For example, replacing
+// the file "data" in the root folder records:
+//
+//	OpCreate  Ino 2, At {Root, "tmp"}
+//	OpWrite   Ino 2, Offset 0, Data "new"
+//	OpSync    Ino 2
+//	OpRename  Ino 2, From {Root, "tmp"}, At {Root, "data"}
+//	OpSync    Ino Root
+
+// An Ino is the inode number of a file or folder. It never changes, and no other file gets it.
 type Ino int32
 
 // Root is the folder at the top. It always exists.
@@ -20,7 +31,8 @@ type Name struct {
 // A Kind says what an Op did.
 type Kind uint8
 
-// The calls that change a disk, or make changes durable.
+// The calls that change a disk, or make changes durable. Each comment refers to the fields of Op.
+// The order matters: newPoint relies on the kinds that change a name coming before OpWrite.
 const (
 	OpCreate   Kind = iota // created the empty file Ino with the name At
 	OpMkdir                // created the empty folder Ino with the name At
@@ -31,8 +43,9 @@ const (
 	OpTruncate             // gave the file Ino the size Size
 	OpSync                 // synced the content of the file Ino, or the names in the folder Ino
 
-	// OpLost is a sync of the file Ino that failed. Linux then takes the changes since the last sync for written, although
-	// they may be on no disk, and later syncs succeed. On ext4, even new writes to the same new blocks may be lost.
+	// OpLost is a failed sync of the file Ino. Linux then marks the changes since the last sync as
+	// written, although they may not be on the disk, and later syncs succeed. On ext4, even later
+	// writes to the same newly allocated blocks may be lost.
 	OpLost
 )
 
@@ -78,7 +91,8 @@ func NewDisk() *Disk {
 	return &Disk{Names: map[Name]Ino{}, Files: map[Ino][]byte{}}
 }
 
-// Paths returns the paths of all files and folders in sorted order. Those of folders end in a slash.
+// Paths returns the paths of all files and folders, relative to Root and sorted. The path of a
+// folder ends in a slash.
 func (d *Disk) Paths() []string {
 	var all []string
 	var walk func(dir Ino, prefix string)
@@ -106,7 +120,7 @@ type History struct {
 	Ops  []Op
 }
 
-// write returns a copy of content with data at offset. If offset is past the end, there are zeros between.
+// write returns a copy of content with data at offset. A gap before offset is filled with zeros.
 func write(content []byte, offset int64, data []byte) []byte {
 	out := make([]byte, max(int64(len(content)), offset+int64(len(data))))
 	copy(out, content)
@@ -114,8 +128,7 @@ func write(content []byte, offset int64, data []byte) []byte {
 	return out
 }
 
-// resize returns the first size bytes of content, or content with zeros added. It may return a part of
-// content, and not a copy.
+// resize returns content cut to size bytes, or extended with zeros. It may share content's memory.
 func resize(content []byte, size int64) []byte {
 	if size <= int64(len(content)) {
 		return content[:size:size]

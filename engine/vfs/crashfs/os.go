@@ -7,8 +7,10 @@ import (
 	"syscall"
 )
 
-// This file has the functions of packages os and io/ioutil that tidwall/wal calls. Each works on the FS
-// that is mounted at the path.
+// This file mimics the parts of packages os and io/ioutil that tidwall/wal, the library that
+// appends to the log, calls. scripts/crash builds a copy of that library which imports this package
+// under those two names, so that its calls are recorded too. Each function works on the FS that is
+// mounted at its path, such as /crashfs/7/log; see Mount.
 
 // FileMode is os.FileMode.
 type FileMode = fs.FileMode
@@ -26,8 +28,8 @@ const (
 	O_EXCL   = os.O_EXCL
 )
 
-// at returns the FS that is mounted at a path. It panics if there is none: that is a bug in a test, and a
-// "no such file" could hide it.
+// at returns the FS that contains path. It panics if there is none: that is a bug in a test, and a
+// "no such file" error could hide it.
 func at(path string) *FS {
 	rest, ok := strings.CutPrefix(path, mountPoint)
 	id, _, _ := strings.Cut(rest, "/")
@@ -44,7 +46,7 @@ func OpenFile(path string, flag int, _ FileMode) (*File, error) { return at(path
 // Remove is os.Remove.
 func Remove(path string) error { return at(path).Remove(path) }
 
-// RemoveAll is os.RemoveAll for a file.
+// RemoveAll is like os.RemoveAll, but does not remove a folder that has entries.
 func RemoveAll(path string) error {
 	err := at(path).Remove(path)
 	if e, ok := err.(*fs.PathError); ok && e.Err == syscall.ENOENT {
@@ -56,7 +58,7 @@ func RemoveAll(path string) error {
 // Rename is os.Rename.
 func Rename(from, to string) error { return at(from).Rename(from, to) }
 
-// MkdirAll is os.MkdirAll. Only the last folder may be missing.
+// MkdirAll is like os.MkdirAll, but the parent of path must exist.
 func MkdirAll(path string, perm FileMode) error {
 	err := at(path).Mkdir(path, perm)
 	if e, ok := err.(*fs.PathError); ok && e.Err == syscall.EEXIST {
@@ -82,6 +84,7 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
+
 	info, err := f.File.Stat()
 	if err == nil && info.IsDir() {
 		err = &fs.PathError{Op: "read", Path: path, Err: syscall.EISDIR}
@@ -89,6 +92,7 @@ func ReadFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	b := make([]byte, info.Size())
 	_, err = f.File.ReadAt(b, 0)
 	return b, err

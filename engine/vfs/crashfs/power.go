@@ -7,11 +7,21 @@ import (
 	"slices"
 )
 
-// unplugged calls f with the states that a power failure may leave.
+// This file computes the disks that a power failure may leave at a point, a moment in a recorded
+// history (see crash.go). Whatever was not synced by then may be lost, in two dimensions:
+//
+//   - Names: some of the pending creations, renames and removals are missing. nameSets lists the
+//     cases.
+//   - Content: some writes to a dirty file are missing or torn. fileAt.variants lists the cases.
+//
+// A state is one set of names with one variant of each file. There are far too many combinations,
+// so unplugged tries the extremes, then one damaged file at a time, and then a random sample.
+
+// unplugged calls f with the states that a power failure may leave, until f returns false.
 func (p *point) unplugged(m Model, e Effort, r *rand.Rand, f func(*State) bool) {
 	names := p.nameSets(m, e, r)
-	nothing := map[Ino]content{}    // the files without any change that was not synced
-	variants := map[Ino][]content{} // the possible contents of each file
+	nothing := map[Ino]content{}    // the content of each dirty file at its last sync
+	variants := map[Ino][]content{} // the possible contents of each dirty file
 	var dirty []Ino
 	for ino, file := range p.files {
 		if len(file.dirty) > 0 {
@@ -25,11 +35,17 @@ func (p *point) unplugged(m Model, e Effort, r *rand.Rand, f func(*State) bool) 
 		nothing[ino] = newContent(p.files[ino].durable, "as it was synced")
 		variants[ino] = p.files[ino].variants(m, e, r)
 	}
+
+	// The extremes: each set of names, with all of the unsynced content and with none of it.
 	for _, n := range names {
 		if !f(p.state(n, nil)) || !f(p.state(n, nothing)) {
 			return
 		}
 	}
+
+	// Damage one file at a time, while the other files either keep all their changes (only) or lose
+	// all unsynced changes (alone). If no change of a name is pending, there is just one set of
+	// names, which serves as both all and none.
 	all, none := names[0], names[1%len(names)]
 	for _, ino := range dirty[:min(len(dirty), recentFiles)] {
 		for _, c := range variants[ino] {
@@ -44,8 +60,11 @@ func (p *point) unplugged(m Model, e Effort, r *rand.Rand, f func(*State) bool) 
 			}
 		}
 	}
+
+	// Finally, combine at random. The states above already cover a disk without dirty files, and a
+	// disk with one dirty file and one set of names.
 	if len(dirty) == 0 || len(dirty)+len(names) < 3 {
-		return // there was nothing to combine
+		return
 	}
 	for range e.Random {
 		drawn := make(map[Ino]content, len(dirty))
@@ -58,8 +77,8 @@ func (p *point) unplugged(m Model, e Effort, r *rand.Rand, f func(*State) bool) 
 	}
 }
 
-// nameSets returns possible sets of names: first the one with all changes, then the one with none of
-// those that are not durable, then others.
+// nameSets returns sets of names that a power failure may leave. The first set has all pending
+// changes. If there are any, the second set has none of them, and the others have some.
 func (p *point) nameSets(m Model, e Effort, r *rand.Rand) []*nameSet {
 	n := len(p.pending)
 	sets := []*nameSet{p.nameSet(func(int) bool { return true }, "all")}
@@ -67,7 +86,9 @@ func (p *point) nameSets(m Model, e Effort, r *rand.Rand) []*nameSet {
 		return sets
 	}
 	sets = append(sets, p.nameSet(func(int) bool { return false }, "none of those not synced"))
-	// In a journal, both changes of a rename are one.
+
+	// Keep each prefix of the changes. A rename is two changes of the same call, which a journal
+	// does not separate.
 	for i := 1; i < n; i++ {
 		if m == Journal && p.pending[i].op == p.pending[i-1].op {
 			continue
@@ -77,6 +98,9 @@ func (p *point) nameSets(m Model, e Effort, r *rand.Rand) []*nameSet {
 	if m == Journal {
 		return sets
 	}
+
+	// Without a journal, changes are lost independently. For each of the last 24, try one set that
+	// lacks only that change, and one that has only that change. Then try random subsets.
 	for i := range min(n, 24) {
 		i = n - 1 - i
 		sets = append(sets,
@@ -92,14 +116,16 @@ func (p *point) nameSets(m Model, e Effort, r *rand.Rand) []*nameSet {
 	return sets
 }
 
-// Only changes of the files that were written last, and of these only the last ones, are lost alone. Older
-// ones are lost only in random states.
+// These limits keep the number of states small. unplugged tries every variant only for the files
+// that were written last, and varies the others in random states. variants drops single changes
+// only from the end of a file's unsynced changes.
 const (
-	recentFiles = 4 // files
-	recent      = 4 // changes of each
+	recentFiles = 4 // how many files have every variant tried
+	recent      = 4 // how many of a file's last changes are dropped one by one
 )
 
-// variants returns possible contents of a file: all of it, none of what was not synced, and some between.
+// variants returns the contents that a power failure may leave in a dirty file: the content with
+// all its unsynced changes, the content with none of them, and distinct contents in between.
 func (f *fileAt) variants(m Model, e Effort, r *rand.Rand) []content {
 	vs := []content{f.now, newContent(f.durable, "as it was synced")}
 	add := func(data []byte, what string, args ...any) {
@@ -110,10 +136,12 @@ func (f *fileAt) variants(m Model, e Effort, r *rand.Rand) []content {
 		c.what = fmt.Sprintf(what, args...)
 		vs = append(vs, c)
 	}
+
 	n := len(f.dirty)
 	before := f.durable // the content before change i
 	for i, o := range f.dirty {
 		if i >= n-recent {
+			// Lose this change with all later ones, and then lose this change alone.
 			add(before, "without the last %d of %d changes", n-i, n)
 			after := before
 			for _, later := range f.dirty[i+1:] {
@@ -121,6 +149,7 @@ func (f *fileAt) variants(m Model, e Effort, r *rand.Rand) []content {
 			}
 			add(after, "without change %d of %d", i+1, n)
 		}
+		// Tear a write among the last two changes, unless the disk performs it atomically.
 		if o.Kind == OpWrite && i >= n-2 && !withinSector(o, before) {
 			f.torn(o, before, m, e, r, add)
 		}
@@ -129,10 +158,14 @@ func (f *fileAt) variants(m Model, e Effort, r *rand.Rand) []content {
 	return vs
 }
 
-// torn adds the contents that an incomplete write o may leave if nothing was written after it.
+// torn calls add with the contents that the write o may leave if it reached the disk only in part,
+// and no later change did. before is the content before the write. add also takes a description, as
+// a format and its arguments.
 func (f *fileAt) torn(o *Op, before []byte, m Model, e Effort, r *rand.Rand, add func([]byte, string, ...any)) {
 	size := len(o.Data)
 	put := func(data []byte) []byte { return f.change(before, &Op{Kind: OpWrite, Offset: o.Offset, Data: data}) }
+
+	// Only a prefix arrives. For every third cut, the rest is also tried as zeros.
 	for i, n := range cuts(size, e.Cuts, r) {
 		add(put(o.Data[:n]), "its write at %d cut after %d bytes", o.Offset, n)
 		if i%3 == 0 {
@@ -140,6 +173,8 @@ func (f *fileAt) torn(o *Op, before []byte, m Model, e Effort, r *rand.Rand, add
 		}
 	}
 	add(put(make([]byte, size)), "its write at %d zeros", o.Offset)
+
+	// Some pages of the write are zeros: first one page at a time, then random sets of pages.
 	pages := (size + page - 1) / page
 	hole := func(holes func(i int) bool, what string, args ...any) {
 		data := slices.Clone(o.Data)
@@ -160,6 +195,8 @@ func (f *fileAt) torn(o *Op, before []byte, m Model, e Effort, r *rand.Rand, add
 		bits := r.Uint64()
 		hole(func(j int) bool { return bits>>(j%61)&1 == 1 }, "its write at %d with holes drawn by %#x", o.Offset, bits)
 	}
+
+	// Without a journal, the part that did not arrive may hold any bytes.
 	if m == Posix {
 		n := r.IntN(size + 1)
 		data := slices.Clone(o.Data)
