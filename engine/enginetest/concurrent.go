@@ -12,6 +12,9 @@ import (
 	"kvsh/engine"
 )
 
+// concurrencyLaws check a store that several goroutines use at once: writes are serialized, and a
+// reader sees a consistent snapshot without waiting. Each check gets an empty store in an env; see
+// enginetest.go.
 var concurrencyLaws = []law{
 	{"No update is lost when many goroutines update one key", concurrentUpdates},
 	{"No update is lost when many open transactions write one key", concurrentOpenTxs},
@@ -32,7 +35,7 @@ func (e *env) number(tx engine.Tx, key string) (int, error) {
 	return strconv.Atoi(string(got.Value))
 }
 
-// add adds n to the number that a key has as its value.
+// add adds n to the number stored under key.
 func (e *env) add(tx engine.Tx, key string, n int) error {
 	have, err := e.number(tx, key)
 	if err != nil {
@@ -59,6 +62,7 @@ func concurrentUpdates(e *env) {
 		})
 	}
 	wg.Wait()
+
 	e.want("n=800")
 	seen := map[engine.Rev]bool{}
 	for _, list := range revs {
@@ -74,6 +78,7 @@ func concurrentUpdates(e *env) {
 	}
 }
 
+// concurrentOpenTxs increments one counter in optimistic transactions, and retries after conflicts.
 func concurrentOpenTxs(e *env) {
 	const workers, each = 4, 10
 	var wg sync.WaitGroup
@@ -104,10 +109,12 @@ func concurrentOpenTxs(e *env) {
 	e.want("n=40")
 }
 
-// wholeTransactions subtracts 1 from one key and adds it to another. Readers must always see the same sum.
+// wholeTransactions moves one unit at a time from the key "left" to the key "right", while three
+// readers check that the sum stays the same.
 func wholeTransactions(e *env) {
 	const sum, moves = 1000, 150
 	e.update(func(tx engine.Tx) error { return e.add(tx, "left", sum) })
+
 	var stop atomic.Bool
 	var wg sync.WaitGroup
 	for reader := range 3 {
@@ -118,6 +125,7 @@ func wholeTransactions(e *env) {
 						e.Errorf("reader %d sees revision %d after %d", reader, tx.Rev(), last)
 					}
 					last = tx.Rev()
+
 					left, err1 := e.number(tx, "left")
 					runtime.Gosched() // Let the writer commit between the two reads.
 					right, err2 := e.number(tx, "right")
@@ -127,6 +135,7 @@ func wholeTransactions(e *env) {
 					if left+right != sum {
 						e.Errorf("revision %d has %d + %d by Get, want the sum %d", tx.Rev(), left, right, sum)
 					}
+
 					total := 0
 					for entry, err := range tx.Scan(engine.Range{Reverse: reader == 0}) {
 						if err != nil {
@@ -149,6 +158,7 @@ func wholeTransactions(e *env) {
 			}
 		})
 	}
+
 	for range moves {
 		e.update(func(tx engine.Tx) error {
 			return errors.Join(e.add(tx, "left", -1), e.add(tx, "right", 1))
@@ -163,7 +173,8 @@ func readersBesideWriter(e *env) {
 	e.set("a", "1")
 	e.update(func(tx engine.Tx) error {
 		e.must("Set", tx.Set("a", []byte("2")))
-		// A real reader is in another goroutine too.
+		// Read from another goroutine, as a real reader would. If View waited for the writer, this
+		// would deadlock.
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -178,6 +189,8 @@ func readersBesideWriter(e *env) {
 	e.want("a=2")
 }
 
+// waitingUpdate starts a second update while the first is running. The second must give up at its
+// deadline without writing "b", and leave the store usable.
 func waitingUpdate(e *env) {
 	e.set("a", "1")
 	e.update(func(tx engine.Tx) error {

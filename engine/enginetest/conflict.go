@@ -7,6 +7,10 @@ import (
 	"kvsh/engine"
 )
 
+// conflictLaws check the optimistic transactions of Store.Begin. Such a transaction takes no lock
+// before it commits. Instead, if it has writes, its Commit returns ErrConflict if one of its reads
+// would no longer give the same result. Each check gets an empty store in an env; see
+// enginetest.go.
 var conflictLaws = []law{
 	{"Commit fails if a read would return something else now", conflicts},
 	{"Commit fails if a key that was read has expired", expiryConflicts},
@@ -15,14 +19,16 @@ var conflictLaws = []law{
 	{"After a conflict, the same transaction can succeed", conflictThenAgain},
 }
 
-// A conflictCase has the reads of a transaction, and the writes of another one before the first commits. The
-// keys b, d and f exist.
+// A conflictCase interleaves two transactions on a store that has the keys b, d and f. The first
+// transaction calls read and sets the key "out". Before it commits, the second calls meanwhile and
+// commits. So "out" exists afterwards only if there was no conflict.
 type conflictCase struct {
 	name      string
 	read      func(e *env, tx engine.Tx) error
 	meanwhile func(e *env, tx engine.Tx) error
 }
 
+// readGet and the next four functions return the steps of a conflictCase.
 func readGet(key string) func(e *env, tx engine.Tx) error {
 	return func(e *env, tx engine.Tx) error {
 		if _, err := tx.Get(key); !errors.Is(err, engine.ErrNotFound) {
@@ -48,14 +54,17 @@ func doDelete(key string) func(e *env, tx engine.Tx) error {
 	return func(e *env, tx engine.Tx) error { return tx.Delete(key) }
 }
 
+// run plays the case, and returns the revision and the error of the first transaction's commit.
 func (c conflictCase) run(e *env) (engine.Rev, error) {
 	e.Helper()
+	// The cases of a law share a store, so remove the keys that earlier cases have written.
 	e.update(func(tx engine.Tx) error {
 		for _, k := range []string{"a", "c", "cc", "e", "g", "out", "zz"} {
 			e.must("Delete", tx.Delete(k))
 		}
 		return errors.Join(tx.Set("b", nil), tx.Set("d", nil), tx.Set("f", nil))
 	})
+
 	tx := e.begin()
 	e.must("reading before "+c.name, c.read(e, tx))
 	e.must("Set", tx.Set("out", nil))
@@ -103,6 +112,7 @@ func expiryConflicts(e *env) {
 }
 
 func noConflicts(e *env) {
+	// A blind write sets a key without reading it, so it cannot conflict.
 	blind := func(key string) func(e *env, tx engine.Tx) error {
 		return func(e *env, tx engine.Tx) error { return tx.Set(key, nil) }
 	}
@@ -136,16 +146,19 @@ func familyConflicts(e *env) {
 		return tx.In("new").Set("a", nil)
 	}}.run(e)
 	e.wantError("Commit when a family appears", err, engine.ErrConflict)
+
 	_, err = conflictCase{"a family disappears", readFamilies, func(e *env, tx engine.Tx) error {
 		return tx.In("new").Delete("a")
 	}}.run(e)
 	e.wantError("Commit when a family disappears", err, engine.ErrConflict)
+
 	_, err = conflictCase{"a key of that name is set in another family", readGet("b"), func(e *env, tx engine.Tx) error {
 		return tx.In("other").Set("b", nil)
 	}}.run(e)
 	if err != nil {
 		e.Errorf("Commit when only another family has changed = %v, want it committed", err)
 	}
+
 	_, err = conflictCase{"a key that was read in another family is set", func(e *env, tx engine.Tx) error {
 		return readGet("b")(e, tx.In("other"))
 	}, func(e *env, tx engine.Tx) error {
@@ -154,6 +167,7 @@ func familyConflicts(e *env) {
 	e.wantError("Commit when a key read in a family has changed", err, engine.ErrConflict)
 }
 
+// conflictThenAgain tries twice to append "+" to a value. Another write spoils only the first try.
 func conflictThenAgain(e *env) {
 	e.set("n", "1")
 	for try, want := range []error{engine.ErrConflict, nil} {

@@ -10,6 +10,8 @@ import (
 	"kvsh/engine"
 )
 
+// dataLaws check how a store keeps keys and values: which bytes and sizes it accepts, and who owns
+// the buffers. Each check gets an empty store in an env; see enginetest.go.
 var dataLaws = []law{
 	{"A new store is empty and at revision 0", newStore},
 	{"Keys and values can have any bytes, and keys are sorted by bytes", anyBytes},
@@ -40,6 +42,7 @@ func oddData() model {
 	for i := range all {
 		all[i] = byte(i)
 	}
+
 	m := model{
 		"\x00": "NUL", "\x00\x00": "", "a": "1", "a\x00": "2", "a\x00b": "3", "a\x01": "4", "ab": "5", "aa": "\x00",
 		"b": "\x00\x00\x00\x00", "\xff": "\xff", "\xff\xff": "\xff\xff", "\xff\x00": "6", "\xc3\x28": "bad \xff UTF-8",
@@ -83,12 +86,15 @@ func emptyValue(e *env) {
 	})
 }
 
+// entryFacts checks the metadata of an entry, from both Get and Scan. The clock stands still, so
+// the two commits have the same time, but their stamps (see engine.Stamp) must still increase.
 func entryFacts(e *env) {
 	first := e.set("a", "12345")
 	second := e.set("b", "")
 	if first != 1 || second != 2 || e.stamp("b") <= e.stamp("a") {
 		e.Errorf("two commits are %d and %d, want revisions 1 and 2 and growing stamps", first, second)
 	}
+
 	now := e.clock.Now()
 	check := func(got engine.Entry, rev engine.Rev, size int) {
 		e.Helper()
@@ -135,6 +141,8 @@ func valuesAreCopied(e *env) {
 	})
 }
 
+// lentValues scans with Range.Borrow, which lets a store yield its own memory instead of copies.
+// The borrowed values must stay intact even if the transaction overwrites their keys.
 func lentValues(e *env) {
 	want := map[string]string{"a": "", "b": "1", "c": strings.Repeat("x", 100_000), "d": "own"}
 	e.update(func(tx engine.Tx) error {
@@ -143,6 +151,9 @@ func lentValues(e *env) {
 		}
 		return nil
 	})
+
+	// The first scan borrows three committed values, and one that the transaction itself has
+	// written.
 	e.update(func(tx engine.Tx) error {
 		e.must("Set", tx.Set("d", []byte("own")))
 		for _, r := range []engine.Range{{}, {Reverse: true}, {Limit: 3}, {KeysOnly: true}} {
@@ -154,7 +165,10 @@ func lentValues(e *env) {
 				}
 				lent = append(lent, entry)
 			}
-			for _, entry := range lent { // read and write the keys meanwhile
+
+			// Overwrite the keys. Then check the borrowed values, and restore the keys for the next
+			// scan.
+			for _, entry := range lent {
 				e.wantGet(tx, entry.Key, want[entry.Key])
 				e.must("Set", tx.Set(entry.Key, []byte("since")))
 			}
@@ -186,6 +200,7 @@ func greatest(e *env) {
 func overLimit(e *env) {
 	e.set("a", "1")
 	long := strings.Repeat("k", engine.MaxKeySize+1)
+	// Two values of this size, plus their keys, exceed the limit of a transaction.
 	half := make([]byte, engine.MaxTxSize/2)
 	for _, c := range []struct {
 		name string
@@ -210,6 +225,7 @@ func overLimit(e *env) {
 		})
 		e.wantError(c.name, err, c.want)
 	}
+
 	e.want("a=1")
 	if rev := e.newest(); rev != 1 {
 		e.Errorf("the newest revision is %d after refused writes, want 1", rev)

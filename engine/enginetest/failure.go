@@ -9,6 +9,8 @@ import (
 	"kvsh/engine"
 )
 
+// errorLaws check that calls fail cleanly, without writing anything, once their context has ended
+// or the store is closed. Each check gets an empty store in an env; see enginetest.go.
 var errorLaws = []law{
 	{"A call with an ended context does nothing", cancelledBefore},
 	{"If the context ends during a transaction, nothing is written", cancelledWithin},
@@ -22,6 +24,7 @@ func cancelledBefore(e *env) {
 	open := e.begin()
 	e.must("Set", open.Set("b", nil))
 	cancel()
+
 	fn := func(engine.Tx) error { e.Error("the function ran under an ended context"); return nil }
 	e.wantError("View", e.store.View(ctx, fn), context.Canceled)
 	err := e.store.Update(ctx, fn)
@@ -32,6 +35,8 @@ func cancelledBefore(e *env) {
 	e.wantError("Load", err, context.Canceled)
 	err = open.Commit(ctx)
 	e.wantError("Commit", err, context.Canceled)
+
+	// The reads of a running transaction fail too, once it is given the ended context.
 	e.view(func(tx engine.Tx) {
 		tx = tx.WithContext(ctx)
 		_, err := tx.Get("a")
@@ -44,6 +49,7 @@ func cancelledBefore(e *env) {
 	e.want("a=1")
 }
 
+// cancelledWithin ends the context after the last write of a transaction, but before its commit.
 func cancelledWithin(e *env) {
 	for _, cause := range []error{context.Canceled, context.DeadlineExceeded} {
 		ctx, cancel := context.WithCancel(e.ctx)
@@ -61,19 +67,20 @@ func cancelledWithin(e *env) {
 		cancel()
 		e.wantError("Update", err, cause)
 	}
+
 	ctx, cancel := context.WithCancel(e.ctx)
 	defer cancel()
 	_, err := e.store.Load(ctx, func(yield func(engine.Write, error) bool) {
 		if yield(set("a", ""), nil) {
-			cancel() // after the last write, but before the commit
+			cancel()
 		}
 	}, engine.Replace)
 	e.wantError("Load", err, context.Canceled)
 	e.want()
 }
 
-// cancelledScan accepts some entries after the end of the context, because a store need not check it for
-// each one.
+// cancelledScan cancels the context at the tenth entry. It tolerates some further entries, because
+// a store need not check the context for each one.
 func cancelledScan(e *env) {
 	const keys = 5000
 	e.update(func(tx engine.Tx) error {
@@ -82,6 +89,7 @@ func cancelledScan(e *env) {
 		}
 		return nil
 	})
+
 	ctx, cancel := context.WithCancel(e.ctx)
 	e.view(func(tx engine.Tx) {
 		seq := tx.WithContext(ctx).Scan(engine.Range{})
@@ -103,6 +111,9 @@ func cancelledScan(e *env) {
 			}
 			e.wantError("Scan", errs[0], context.Canceled)
 		}
+
+		// The first run cancels the context midway, so the second begins with a context that has
+		// ended.
 		collect()
 		if collect(); entries != 0 {
 			e.Errorf("Scan() begun under an ended context yields %d entries, want none", entries)
@@ -115,6 +126,7 @@ func closedStore(e *env) {
 	open := e.begin()
 	e.must("Set", open.Set("b", nil))
 	e.close()
+
 	fn := func(engine.Tx) error { e.Error("the function ran on a closed store"); return nil }
 	_, beginErr := e.store.Begin(e.ctx)
 	_, loadErr := e.store.Load(e.ctx, items(nil, set("b", "")), engine.Replace)

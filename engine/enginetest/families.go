@@ -8,6 +8,9 @@ import (
 	"kvsh/engine"
 )
 
+// familyLaws check column families: separate key spaces within one store, which Tx.In selects by
+// name. The default family has the name "", and Tx.Families does not list it. Each check gets an
+// empty store in an env; see enginetest.go.
 var familyLaws = []law{
 	{"The same key in two families is two keys", familiesIsolated},
 	{"A family is listed as long as it holds a key", familiesListed},
@@ -25,11 +28,13 @@ func familiesIsolated(e *env) {
 		e.wantIn(b, engine.Range{Reverse: true}, "only=", "k=in b")
 		return err
 	})
+
 	e.update(func(tx engine.Tx) error { return tx.In("a").Delete("k") })
 	e.view(func(tx engine.Tx) {
 		e.wantGet(tx, "k", "default")
 		e.wantNone(tx.In("a"), "k")
 		e.wantGet(tx.In("b"), "k", "in b")
+		// Families do not nest: the last call of In decides.
 		e.wantGet(tx.In("a").In("b"), "k", "in b")
 		e.wantGet(tx.In("b").In(""), "k", "default")
 		e.wantNone(tx, "only")
@@ -47,12 +52,15 @@ func familiesListed(e *env) {
 		return err
 	})
 	e.view(func(tx engine.Tx) { e.wantFamilies(tx.In("m"), "A-b_c.9", "m", "z") })
+
+	// Deleting the last key of a family removes the family, and a delete does not create one.
 	e.update(func(tx engine.Tx) error {
 		err := errors.Join(tx.In("m").Delete("k"), tx.In("none").Delete("k"))
 		e.wantFamilies(tx, "A-b_c.9", "z")
 		return err
 	})
 	e.view(func(tx engine.Tx) { e.wantFamilies(tx, "A-b_c.9", "z") })
+
 	e.update(func(tx engine.Tx) error { return tx.In("m").Set("k2", nil) })
 	e.view(func(tx engine.Tx) { e.wantFamilies(tx, "A-b_c.9", "m", "z") })
 }
@@ -84,6 +92,7 @@ func familyNames(e *env) {
 			e.wantError("Get in the family "+c.name, err, c.want)
 		})
 	}
+
 	longest := strings.Repeat("f", engine.MaxFamilySize)
 	e.update(func(tx engine.Tx) error { return tx.In(longest).Set("k", nil) })
 	e.view(func(tx engine.Tx) { e.wantFamilies(tx, longest) })

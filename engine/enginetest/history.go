@@ -7,21 +7,27 @@ import (
 	"kvsh/engine"
 )
 
+// historyLaws check Store.ViewAt, which reads the state at an earlier revision. Commits are
+// numbered from 1, and revision 0 is the empty store. Each check gets an empty store in an env; see
+// enginetest.go.
 var historyLaws = []law{
 	{"ViewAt reads the state right after a revision", everyRevision},
 	{"ViewAt of a later revision returns ErrNotYet", notYet},
 	{"ViewAt lists the families of that state", pastFamilies},
 }
 
+// everyRevision applies random commits to both the store and a map (the model), and keeps a copy of
+// the map for each revision. It then compares the revisions with those copies, in random order.
 func everyRevision(e *env) {
 	r := e.random()
 	m := model{}
 	states := []model{{}} // states[rev] is the state at that revision
 	for range 60 {
-		e.clock.advance(1e9)
+		e.clock.advance(1e9) // one second
 		e.update(func(tx engine.Tx) error { e.change(tx, r, m, 1+r.IntN(6)); return nil })
 		states = append(states, maps.Clone(m))
 	}
+
 	for _, i := range r.Perm(len(states)) {
 		rev := engine.Rev(i)
 		e.viewAt(rev, func(tx engine.Tx) {
@@ -56,11 +62,13 @@ func notYet(e *env) {
 			e.Errorf("ViewAt(%d) ran its function on a store at revision %d", at, e.newest())
 		}
 	}
+
 	e.viewAt(0, func(tx engine.Tx) { e.wantIn(tx, engine.Range{}) })
 	check(1)
 	e.set("a", "1")
 	e.viewAt(1, func(tx engine.Tx) { e.wantGet(tx, "a", "1") })
 	check(2)
+	// Newest is a special value, so this is the highest ordinary revision.
 	check(engine.Newest - 1)
 }
 

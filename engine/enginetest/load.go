@@ -12,6 +12,9 @@ import (
 	"kvsh/engine"
 )
 
+// loadLaws check Store.Load, the bulk write. Load commits a stream of writes as one transaction,
+// and its engine.OnConflict argument says what happens to a key that exists: Replace it, Keep it,
+// or Fail. Each check gets an empty store in an env; see enginetest.go.
 var loadLaws = []law{
 	{"Load replaces an existing key, keeps it, or returns an error", loadOnConflict},
 	{"Of several writes of one key, only the last one counts", loadDuplicates},
@@ -31,7 +34,7 @@ func set(key, value string) engine.Write {
 
 func del(key string) engine.Write { return engine.Write{Key: key, Delete: true} }
 
-// items yields writes, and then err if it is not nil.
+// items returns an input for Load that yields the writes in list, and then err if it is not nil.
 func items(err error, list ...engine.Write) iter.Seq2[engine.Write, error] {
 	return func(yield func(engine.Write, error) bool) {
 		for _, i := range list {
@@ -73,12 +76,15 @@ func loadOnConflict(e *env) {
 	}
 	e.want("changed=old", "deleted=old", "same=old", "untouched=old")
 
+	// Keep adds the new key, and keeps the three existing keys that the list names.
 	got := e.load(engine.Keep, list, [5]int64{1, 0, 0, 3, 0})
 	if got.Rev != before+1 || e.stamp("added") <= e.stamp("untouched") {
 		e.Errorf("Load(Keep) = %+v, want the revision after %d", got, before)
 	}
 	e.want("added=", "changed=old", "deleted=old", "same=old", "untouched=old")
 
+	// Replace finds two keys unchanged, "same" and now also "added". It must not write "same"
+	// again.
 	got = e.load(engine.Replace, list, [5]int64{0, 1, 2, 0, 1})
 	e.want("added=", "changed=new", "same=old", "untouched=old")
 	e.view(func(tx engine.Tx) {
@@ -86,6 +92,7 @@ func loadOnConflict(e *env) {
 			e.Errorf("Get(%q) has revision %d, %v, want the one before the load of revision %d", "same", same.Rev, err, got.Rev)
 		}
 	})
+
 	e.load(engine.Fail, []engine.Write{set("x", "1"), del("missing")}, [5]int64{1, 0, 0, 0, 0})
 }
 
@@ -101,7 +108,8 @@ func loadDuplicates(e *env) {
 	e.want("a=3", "b=1", "back=1", "new=2", "y=2", "z=2")
 }
 
-// loadEverywhere loads random writes of a few keys, some of them again and again.
+// loadEverywhere loads random lists of writes to five keys, so that keys often repeat. It predicts
+// the counts and the new state of each load, and compares them with DryLoad, LoadTx and Load.
 func loadEverywhere(e *env) {
 	r := e.random()
 	state := map[string]engine.Write{} // what the store has
@@ -120,6 +128,9 @@ func loadEverywhere(e *env) {
 			}
 			list = append(list, w)
 		}
+
+		// Predict the outcome. Only the last write of each key counts. had says whether the key
+		// exists before the load, and has whether it would exist after that write.
 		after, last := maps.Clone(state), map[string]engine.Write{}
 		for _, w := range list {
 			last[w.Key] = w
@@ -150,6 +161,7 @@ func loadEverywhere(e *env) {
 		if wantErr != nil {
 			after = state
 		}
+
 		check := func(call string, res engine.LoadResult, err error) {
 			e.Helper()
 			if res.Rev = 0; !errors.Is(err, wantErr) || (err == nil && res != want) {
@@ -164,6 +176,8 @@ func loadEverywhere(e *env) {
 			}
 			e.wantIn(tx, engine.Range{}, m.entries(engine.Range{})...)
 		}
+
+		// DryLoad and the rolled-back LoadTx must leave the store unchanged for Load.
 		if dry, ok := e.store.(engine.DryLoader); ok {
 			res, err := dry.DryLoad(e.ctx, items(nil, list...), on)
 			check("DryLoad", res, err)
@@ -174,6 +188,7 @@ func loadEverywhere(e *env) {
 		is(tx, after)
 		tx.Rollback()
 		e.view(func(tx engine.Tx) { is(tx, state) })
+
 		res, err = e.store.Load(e.ctx, items(nil, list...), on)
 		check("Load", res, err)
 		state = after
@@ -237,12 +252,13 @@ func loadMany(e *env) {
 	value := make([]byte, engine.MaxTxSize/64)
 	list := make([]engine.Write, n)
 	for i := range list {
-		// The keys are not sorted.
+		// 29 is coprime to n, so this yields each key once, out of order.
 		list[i] = engine.Write{Key: fmt.Sprintf("%02d", i*29%n), Value: value}
 	}
 	if got := e.load(engine.Replace, list, [5]int64{n, 0, 0, 0, 0}); got.Rev != 1 {
 		e.Errorf("Load() = %+v, want revision 1", got)
 	}
+
 	e.view(func(tx engine.Tx) {
 		i := 0
 		for entry, err := range tx.Scan(engine.Range{}) {
@@ -253,6 +269,7 @@ func loadMany(e *env) {
 		}
 		e.wantCount(tx, engine.Range{}, n)
 	})
+
 	e.set("00", "small")
 	e.view(func(tx engine.Tx) {
 		e.wantGet(tx, "00", "small")
@@ -260,6 +277,8 @@ func loadMany(e *env) {
 	})
 }
 
+// loadReusesBytes yields every write from the same two buffers, and overwrites them afterwards.
+// Through unsafe.String, even the key changes, so Load must copy both.
 func loadReusesBytes(e *env) {
 	key, value := []byte("0"), []byte("0")
 	_, err := e.store.Load(e.ctx, func(yield func(engine.Write, error) bool) {
@@ -283,8 +302,11 @@ func loadExpiry(e *env) {
 	e.load(engine.Replace, []engine.Write{expiring("a", at), expiring("b", at), expiring("c", at), set("d", "1"), expiring("past", e.clock.Now())},
 		[5]int64{4, 0, 0, 0, 0})
 	e.want("a=1", "b=1", "c=1", "d=1")
+
 	e.load(engine.Replace, []engine.Write{expiring("a", at), expiring("b", at.Add(time.Minute)), set("c", "1"), expiring("d", at)},
 		[5]int64{0, 3, 1, 0, 0})
+
+	// Expired keys count as missing, and a write with an expiry in the past counts as a delete.
 	e.clock.advance(time.Minute)
 	e.want("b=1", "c=1")
 	e.load(engine.Fail, []engine.Write{set("a", "back"), set("d", "back")}, [5]int64{2, 0, 0, 0, 0})

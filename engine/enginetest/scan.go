@@ -9,6 +9,9 @@ import (
 	"kvsh/engine"
 )
 
+// scanLaws check Tx.Scan and Tx.Count. The random checks compare the store with a model, a plain
+// map that gets the same writes. Each check gets an empty store in an env. enginetest.go defines
+// both types.
 var scanLaws = []law{
 	{"Scan and Count return what the model does, for any range", scanModel},
 	{"Scans with a limit together yield every entry, in both directions", pages},
@@ -71,14 +74,16 @@ func scanModel(e *env) {
 			e.wantCount(tx, rng, int64(len(want)))
 		}
 	}
+
 	for range 15 {
 		e.update(func(tx engine.Tx) error {
 			e.change(tx, r, m, 12)
-			check(tx) // its own writes over the committed state
+			check(tx) // sees the uncommitted writes on top of the committed state
 			return nil
 		})
 		e.view(check)
 	}
+
 	tx := e.begin()
 	e.change(tx, r, m, 30)
 	check(tx)
@@ -94,11 +99,13 @@ func pages(e *env) {
 			var got []string
 			for page := e.scan(tx, rng); len(page) > 0; page = e.scan(tx, rng) {
 				got = append(got, page...)
+				// From is inclusive. Appending a zero byte gives the smallest key after this page.
 				rng.From = keyOf(page[len(page)-1]) + "\x00"
 			}
 			if want := m.entries(engine.Range{}); !slices.Equal(got, want) {
 				e.Errorf("pages of %d = %q, want %q", size, got, want)
 			}
+
 			rng, got = engine.Range{Limit: size, Reverse: true}, nil
 			for page := e.scan(tx, rng); len(page) > 0; page = e.scan(tx, rng) {
 				got = append(got, page...)
@@ -111,7 +118,8 @@ func pages(e *env) {
 	})
 }
 
-// keyOf returns the key in "key=value". No key of these tests has a "=".
+// keyOf returns the key in "key=value". The key must not contain "=", and those from shortKey do
+// not.
 func keyOf(entry string) string {
 	key, _, _ := strings.Cut(entry, "=")
 	return key
@@ -124,6 +132,7 @@ func scanLeftEarly(e *env) {
 		}
 		return nil
 	})
+
 	e.update(func(tx engine.Tx) error {
 		for entry, err := range tx.Scan(engine.Range{}) {
 			if err != nil || entry.Key != "a" {
@@ -154,6 +163,8 @@ func scanAgain(e *env) {
 	})
 }
 
+// writeWhileScanning inserts keys before and after the current entry of a scan, and deletes all the
+// original keys. The scan must still yield the entries that existed when it began.
 func writeWhileScanning(e *env) {
 	for _, k := range []string{"a", "b", "c"} {
 		e.set(k, "old")
@@ -172,6 +183,7 @@ func writeWhileScanning(e *env) {
 				e.must("Delete", tx.Delete(k))
 			}
 		}
+
 		want := []string{"a=old", "b=own", "c=old"}
 		if reverse {
 			slices.Reverse(want)
@@ -193,6 +205,7 @@ func manyKeys(e *env) {
 		}
 		return nil
 	})
+
 	e.view(func(tx engine.Tx) {
 		i := 0
 		for entry, err := range tx.Scan(engine.Range{}) {

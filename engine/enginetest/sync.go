@@ -8,13 +8,17 @@ import (
 	"kvsh/engine/syncer"
 )
 
+// syncLaws check what package syncer needs from a store to merge two copies of a database: stamps
+// (commit times from a hybrid logical clock, see engine.Stamp) that can be pushed past those of the
+// other copy, versions that include tombstones, and a stable ID for the copy. Each check gets an
+// empty store in an env; see enginetest.go.
 var syncLaws = []law{
 	{"A commit and all after it can be made later than a given stamp", stampAfter},
 	{"VersionAt returns the newest version of a key, even if it is a delete or has expired", lastVersion},
 	{"ID is the same at every call", sameID},
 }
 
-// syncStore returns the store as a syncer.Store. If it is none, syncStore skips the test.
+// syncStore returns the store as a syncer.Store, or skips the test if the store is not one.
 func (e *env) syncStore() syncer.Store {
 	e.Helper()
 	s, ok := e.store.(syncer.Store)
@@ -27,6 +31,8 @@ func (e *env) syncStore() syncer.Store {
 func stampAfter(e *env) {
 	e.set("a", "1")
 	for name, commit := range e.commits() {
+		// Commit after a stamp from a copy whose clock is 30 seconds ahead. The stamp of this
+		// commit must be later than that, and so must the stamp of the next, ordinary commit.
 		before := e.stamp("a")
 		after := before.Next(e.clock.Now().Add(30 * time.Second))
 		e.must(name, commit(engine.WithStampAfter(e.ctx, after)))
@@ -35,6 +41,8 @@ func stampAfter(e *env) {
 		if next := e.stamp("a"); merged <= after || next <= merged {
 			e.Errorf("%s after the stamp %d has the stamp %d, and the next commit %d", name, after, merged, next)
 		}
+
+		// Asking for a commit after an old stamp must not move the stamps back.
 		if err := commit(engine.WithStampAfter(e.ctx, before)); err != nil || e.stamp("a") <= merged {
 			e.Errorf("%s after an older stamp = %v, and the stamp goes back to %d", name, err, e.stamp("a"))
 		}
@@ -50,6 +58,7 @@ func lastVersion(e *env) {
 	e.del("b")
 	e.update(func(tx engine.Tx) error { return tx.In("other").Set("c", []byte("3")) })
 	e.clock.advance(2 * time.Hour)
+
 	check := func(tx engine.Tx) {
 		last := func(family, key string) engine.Entry {
 			entry, err := history.LastVersion(tx, family, key)
@@ -85,6 +94,8 @@ func sameID(e *env) {
 	if again, err := s.ID(e.ctx); again != id || err != nil {
 		e.Errorf("ID() = %d, %v, want %d as before", again, err, id)
 	}
+
+	// A local write has the store's own ID as its origin.
 	e.view(func(tx engine.Tx) {
 		if a, err := history.LastVersion(tx, "", "a"); err != nil || a.Origin != id {
 			e.Errorf("VersionAt(a) = %+v, %v, want the origin %d", a, err, id)

@@ -8,6 +8,9 @@ import (
 	"kvsh/engine"
 )
 
+// txLaws check that transactions are atomic and isolated. There are three kinds: View reads, Update
+// commits the writes of a function, and Begin returns an open transaction, which lasts until its
+// Commit or Rollback. Each check gets an empty store in an env; see enginetest.go.
 var txLaws = []law{
 	{"A transaction reads its own writes", readYourWrites},
 	{"If the function returns an error, Update returns it and writes nothing", rollbackOnError},
@@ -42,6 +45,8 @@ func readYourWrites(e *env) {
 		e.wantIn(tx, engine.Range{}, "a=new", "b=back")
 		return nil
 	}
+
+	// Run the same steps in an open transaction, which is rolled back, and then in an Update.
 	tx := e.begin()
 	if err := check(tx); err != nil {
 		e.Errorf("writes of an open transaction = %v, want no error", err)
@@ -61,6 +66,7 @@ func rollbackOnError(e *env) {
 	if rev != 2 {
 		e.Fatalf("Update() made revision %d, want 2", rev)
 	}
+
 	err := e.store.Update(e.ctx, func(tx engine.Tx) error {
 		if err := errors.Join(tx.Set("c", nil), tx.Delete("b")); err != nil {
 			return err
@@ -111,6 +117,7 @@ func emptyUpdate(e *env) {
 	}
 }
 
+// gapless mixes commits of Update and of open transactions, with a clock that stands still.
 func gapless(e *env) {
 	var last engine.Rev
 	var before engine.Stamp
@@ -125,6 +132,7 @@ func gapless(e *env) {
 		} else {
 			got = e.set("k", fmt.Sprint(i))
 		}
+
 		stamp := e.stamp("k")
 		if got != last+1 || stamp <= before {
 			e.Errorf("commit %d is revision %d, %d after %d, %d, want the next revision and a greater stamp", i, got, stamp, last, before)
@@ -152,7 +160,8 @@ func viewError(e *env) {
 	}
 }
 
-// wantClosed checks that every method of the transaction returns ErrClosed.
+// wantClosed checks that the reads and writes of tx return ErrClosed. name is the call that ended
+// tx.
 func (e *env) wantClosed(name string, tx engine.Tx) {
 	e.Helper()
 	_, getErr := tx.Get("a")
@@ -175,11 +184,13 @@ func (e *env) wantClosed(name string, tx engine.Tx) {
 func endedTx(e *env) {
 	e.set("a", "1")
 	e.set("b", "1")
+
 	var kept engine.Tx
 	e.view(func(tx engine.Tx) { kept = tx })
 	e.wantClosed("View", kept)
 	e.update(func(tx engine.Tx) error { kept = tx; return nil })
 	e.wantClosed("Update", kept)
+
 	open := e.begin()
 	open.Rollback()
 	e.wantClosed("Rollback", open)
@@ -188,12 +199,13 @@ func endedTx(e *env) {
 		e.Errorf("Commit() = %v, want no error", err)
 	}
 	e.wantClosed("Commit", open)
+
 	e.scanOutlivesTx()
 	e.want("a=1", "b=1")
 }
 
-// scanOutlivesTx continues a scan after its transaction has ended. The scan must end with an error, because
-// the tables may be closed.
+// scanOutlivesTx continues a scan after its transaction has ended. The scan must yield ErrClosed,
+// because the store may have closed the files that it was reading.
 func (e *env) scanOutlivesTx() {
 	e.Helper()
 	next := func() (engine.Entry, error, bool) { return engine.Entry{}, nil, false }
@@ -224,6 +236,7 @@ func viewStays(e *env) {
 			e.Errorf("Rev() = %d, want 2", tx.Rev())
 		}
 	}
+
 	e.view(func(tx engine.Tx) {
 		e.update(func(tx engine.Tx) error {
 			return errors.Join(tx.Set("a", nil), tx.Delete("b"), tx.Set("c", nil))
@@ -242,6 +255,8 @@ func openTxCommits(e *env) {
 		e.Errorf("Commit() = %d, %v, want revision 1 committed", rev, err)
 	}
 	e.want("a=1")
+
+	// After the commit, Rollback does nothing and another Commit fails.
 	tx.Rollback()
 	e.want("a=1")
 	if err := tx.Commit(e.ctx); !errors.Is(err, engine.ErrClosed) {
