@@ -1,9 +1,13 @@
 // Package ospath joins and splits paths without changing where they lead.
 //
 // Package filepath removes NAME/.. as text. But if NAME is a symbolic link, the kernel goes to the
-// parent of the link's target. A program that mixes the two rules inspects one directory and then
-// writes to another. So kvsh uses this package in place of filepath's Abs, Clean, Dir and Join,
-// which scripts/arch enforces.
+// parent of the link's target. For example, if link points to /srv/data:
+//
+//	filepath.Clean("link/../a.kv")   a.kv
+//	ospath.Clean("link/../a.kv")     /srv/a.kv, which is the file that the kernel opens
+//
+// A program that mixes the two rules inspects one directory and then writes to another. So kvsh
+// uses this package in place of filepath's Abs, Clean, Dir and Join, which scripts/arch enforces.
 //
 // Other programs should not use this package.
 package ospath
@@ -15,13 +19,15 @@ import (
 	"strings"
 )
 
-// Clean is like filepath.Clean, but its result leads where path leads. It resolves a link only if
-// that is necessary, so that messages keep the user's spelling.
+// Clean is like filepath.Clean, but its result names the same file as path. It resolves a link only
+// if that is necessary, so that messages keep the user's spelling.
 func Clean(path string) string {
 	if !strings.Contains(path, "/..") {
 		return filepath.Clean(path)
 	}
 
+	// Rebuild the path element by element. Before ".." removes a link that leads out of its own
+	// directory, replace the link by its target.
 	clean := "."
 	if filepath.IsAbs(path) {
 		clean = "/"
@@ -37,7 +43,8 @@ func Clean(path string) string {
 	return clean
 }
 
-// isLinkToElsewhere reports whether a clean path is a link to a directory with another parent.
+// isLinkToElsewhere reports whether the clean path is a symbolic link whose target is a directory
+// with a different parent than the link. For such a link, path/.. cannot be simplified as text.
 func isLinkToElsewhere(path string) bool {
 	info, err := os.Lstat(path)
 	if err != nil || info.Mode()&os.ModeSymlink == 0 {
@@ -78,12 +85,13 @@ func Dir(path string) string {
 	return Clean(dir)
 }
 
-// Parent returns the directory that contains path. Unlike Dir, it allows for a path that ends in
-// a slash, "." or "..". If path is a link, the result contains the link, and not its target.
+// Parent returns the directory that contains path. Unlike Dir, it allows for a path that ends in a
+// slash, "." or "..". If path is a link, the result is the directory that holds the link, and not
+// the one that holds its target.
 func Parent(path string) string { return filepath.Join(Clean(path), "..") }
 
-// Named is like Clean, but its result ends in the name of the directory instead of "." or "..".
-// Use it to derive the name of a sibling.
+// Named is like Clean, but its result ends in the name of the directory instead of "." or "..",
+// unless the path cannot be resolved. Use it to derive the name of a sibling.
 func Named(path string) string {
 	path = Clean(path)
 	name := filepath.Base(path)
@@ -103,8 +111,9 @@ func Named(path string) string {
 }
 
 // Label returns the absolute name under which backups and sync partners record a database. Do not
-// open it. It differs from Abs if path begins with ".." and the working directory was reached
-// through a link, and it must not change, because existing records have to match.
+// open it: if path begins with ".." and the working directory was reached through a link, Label
+// removes the ".." as text, unlike Abs. That must not change, because existing records have to
+// match.
 func Label(path string) (string, error) { return filepath.Abs(Clean(path)) }
 
 // Lexical cleans a path as text. It is for the default locations below HOME and the XDG
