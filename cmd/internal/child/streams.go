@@ -132,10 +132,14 @@ func (r *relay) catchUp() {
 	raw, _ := r.pipe.SyscallConn()
 	total := 0
 	r.copyFrom(func(b []byte) (n int, err error) {
+		if total > maxPipeSize {
+			// A daemon keeps filling the pipe. Leave the rest of its output there.
+			return 0, os.ErrDeadlineExceeded
+		}
+
 		_ = raw.Control(func(fd uintptr) { n, err = syscall.Read(int(fd), b) })
 		switch {
-		case err != nil || total > maxPipeSize:
-			// The pipe is empty, or a daemon keeps filling it.
+		case err != nil: // the pipe is empty
 			return 0, os.ErrDeadlineExceeded
 		case n == 0:
 			return 0, io.EOF
