@@ -28,17 +28,18 @@ func (t *tx) write(key string, e engine.Entry) error {
 
 	e.Key = internalKey(t.family, key)
 	size := t.writeBytes + len(e.Key) + e.Size + writeCost
-	if old, ok := t.writes[e.Key]; ok {
+	old, isRewrite := t.writes[e.Key]
+	if isRewrite {
 		size -= len(e.Key) + old.Size + writeCost
 	}
 	if size > engine.MaxTxSize {
 		return engine.Errorf(engine.ErrTxTooLarge, "the transaction is too large (the limit is %d MiB)", engine.MaxTxSize>>20)
 	}
-
-	t.writeBytes, t.writes[e.Key] = size, e
-	if len(t.writes) > maxKeys {
+	if !isRewrite && len(t.writes) >= maxKeys {
 		return errTooLargeForServer
 	}
+
+	t.writeBytes, t.writes[e.Key] = size, e
 	return nil
 }
 
