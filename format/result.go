@@ -46,7 +46,7 @@ func WriteReport(w io.Writer, o Options, report any, writeText func() error) err
 		return err
 	}
 	if o.NamesCells() {
-		_, err := w.Write(append(object, '\n'))
+		_, err := w.Write(append(AppendEmbedded(nil, object), '\n'))
 		return err
 	}
 

@@ -32,6 +32,16 @@ func TestReportInEveryShape(t *testing.T) {
 	}
 }
 
+// A report can hold any text, such as the path of a database.
+func TestReportEscapesControls(t *testing.T) {
+	report := map[string]string{"path": "a\u009b\u202e.kv"}
+	want := `{"path":"a\u009b\u202e.kv"}` + "\n"
+	var out strings.Builder
+	if err := WriteReport(&out, Options{Mode: JSON}, report, nil); err != nil || out.String() != want {
+		t.Errorf("WriteReport = %q, %v, want %q", out.String(), err, want)
+	}
+}
+
 // At any width, the columns in the header and those that are reported as hidden add up to all of them.
 func TestHiddenColumnsAreCounted(t *testing.T) {
 	for _, n := range []int{2, 8, 40, 5000} {
