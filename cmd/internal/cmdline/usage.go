@@ -212,7 +212,7 @@ func FlagError(c *cobra.Command, err error) error {
 		return exit.CommandUsagef(c, "a value for %s%s is missing", dashesOf(noValue.GetSpecifiedShortnames()), noValue.GetSpecifiedName())
 	case errors.As(err, &invalid):
 		// kvsh's own flag parsers return an *exit.Error that says what is wrong. Any other failure
-		// is reported as a bad number.
+		// is a bad number or boolean.
 		var e *exit.Error
 		if errors.As(invalid.Unwrap(), &e) {
 			err = fmt.Errorf("--%s: %w", invalid.GetFlag().Name, e)
@@ -222,7 +222,12 @@ func FlagError(c *cobra.Command, err error) error {
 			}
 			return &exit.Error{Err: err, Word: invalid.GetValue()}
 		}
-		e = exit.CommandUsagef(c, "--%s: not a number: %s", invalid.GetFlag().Name, quote.Word(invalid.GetValue()))
+		wanted := "a number"
+		isSwitch := invalid.GetFlag().NoOptDefVal != ""
+		if isSwitch {
+			wanted = "true or false"
+		}
+		e = exit.CommandUsagef(c, "--%s: not %s: %s", invalid.GetFlag().Name, wanted, quote.Word(invalid.GetValue()))
 		e.Word = invalid.GetValue()
 		return e
 	}
