@@ -3,6 +3,7 @@ package keys
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -65,7 +66,7 @@ func (e *edit) editByHand(ctx context.Context, entries []edits.Entry) error {
 
 	// The write has succeeded. Point out a value that it has left as invalid JSON.
 	wasJSON := e.isSingleValue() && format.IsJSON(old)
-	if wasJSON && !format.IsJSON(entries[0].Value) {
+	if wasJSON && !json.Valid(entries[0].Value) {
 		e.s.Alert("edit: the new value is not valid JSON, but the old one was")
 	}
 	return nil
