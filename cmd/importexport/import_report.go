@@ -108,7 +108,7 @@ func reportCounts(s *session.Session, r engine.LoadResult, took time.Duration) e
 // warnIfAllReplaced warns if --delete has found none of the stored keys in the input. A job for
 // which that is normal passes -y.
 func warnIfAllReplaced(s *session.Session, r engine.LoadResult, w dbconn.WriteResult) {
-	hasReplacedAll := r.Deleted > 0 && remainingKeys(r) == 0
+	hasReplacedAll := r.Deleted > 0 && commonKeys(r) == 0
 	if s.Settings.Yes || !hasReplacedAll {
 		return
 	}
@@ -127,7 +127,7 @@ func warnIfAllReplaced(s *session.Session, r engine.LoadResult, w dbconn.WriteRe
 // it. Only the second write can warn, so cron mails the warning at most once.
 func warnOfShortHistory(ctx context.Context, s *session.Session, r engine.LoadResult, w dbconn.WriteResult) {
 	isSecondWrite := w.Rev == 2 && !w.Dry
-	isNewFeed := r.Deleted <= 1 && remainingKeys(r) == 0
+	isNewFeed := r.Deleted <= 1 && commonKeys(r) == 0
 	if s.Settings.Archive != dbconn.FeedArchive || !isSecondWrite || !isNewFeed {
 		return
 	}

@@ -52,9 +52,9 @@ func isRescue(s *session.Session, p *repair.Plan) bool {
 	return p.AtLeast && dbpath.IsSnapshot(s.Path())
 }
 
-// gapText describes a loss of a rescue other than the last one. The bounds of its range are the
+// missingKeysText describes a loss of a rescue other than the last one. The bounds of its range are the
 // keys around the gap, which could be read.
-func gapText(l *repair.Loss) string {
+func missingKeysText(l *repair.Loss) string {
 	from, to := l.Range()
 	fromFamily, toFamily := l.Families()
 	var bounds []string

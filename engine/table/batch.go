@@ -33,8 +33,8 @@ func NewBatch() *Batch { return &Batch{newArena(batchChunkSize)} }
 
 // Add adds a copy of v. If the batch will be read only with Query.KeysOnly, v.Value may be nil.
 func (b *Batch) Add(v *Version) {
-	chunk := b.arena.reserve(v.Key, itemSize(len(v.Key), len(v.Value), v.Expires)+batchTrailerSize)
-	data := appendItem(*chunk, v.Key, v.Value, v.Expires, v.Deleted)
+	chunk := b.arena.reserve(v.Key, recordSize(len(v.Key), len(v.Value), v.Expires)+batchTrailerSize)
+	data := appendRecord(*chunk, v.Key, v.Value, v.Expires, v.Deleted)
 	data = binary.LittleEndian.AppendUint64(data, uint64(v.Rev))
 	data = binary.LittleEndian.AppendUint64(data, uint64(v.Stamp))
 	data = binary.LittleEndian.AppendUint64(data, v.Origin)
@@ -48,12 +48,12 @@ func (b *Batch) Sort() { b.arena.sortItems(batchTrailerSize) }
 func (b *Batch) Len() int { return b.arena.count }
 
 // Key returns the internal key of version i.
-func (b *Batch) Key(i int) []byte { return itemKey(b.arena.record(b.arena.items[i])) }
+func (b *Batch) Key(i int) []byte { return recordKey(b.arena.record(b.arena.items[i])) }
 
 // Load sets v to version i. Its slices point into the batch.
 func (b *Batch) Load(i int, v *Version) {
 	record := b.arena.record(b.arena.items[i])
-	trailer := record[parseItem(record, v):][:batchTrailerSize]
+	trailer := record[parseRecord(record, v):][:batchTrailerSize]
 	v.Rev = engine.Rev(binary.LittleEndian.Uint64(trailer))
 	v.Stamp = engine.Stamp(binary.LittleEndian.Uint64(trailer[8:]))
 	v.Origin = binary.LittleEndian.Uint64(trailer[16:])

@@ -179,7 +179,7 @@ func (e *emulator) escape(out string) int {
 		end++
 	}
 	if end >= len(out) || out[1] != '[' {
-		e.strange(out[:min(end, len(out))])
+		e.recordUnknown(out[:min(end, len(out))])
 		return len(out)
 	}
 
@@ -209,7 +209,7 @@ func (e *emulator) escape(out string) int {
 		e.style = strings.TrimPrefix(parameter, "0")
 	case 'h', 'l', 'q': // modes and the cursor's shape, which a Screen does not record
 	default:
-		e.strange(out[:end+1])
+		e.recordUnknown(out[:end+1])
 	}
 	return end + 1
 }
@@ -219,8 +219,8 @@ func (e *emulator) erase(row, column int) {
 	e.rows[row] = e.rows[row][:min(column, len(e.rows[row]))]
 }
 
-// strange records an unrecognized sequence, if it is the first.
-func (e *emulator) strange(sequence string) {
+// recordUnknown records an unrecognized sequence, if it is the first.
+func (e *emulator) recordUnknown(sequence string) {
 	if e.unknown == "" {
 		e.unknown = sequence
 	}

@@ -149,7 +149,7 @@ func fallbacksAmong(paths []string) map[string]bool {
 		lines, isRead := linesOf[b.lastRunFile()]
 		if !isRead {
 			lines = make(map[string]bool)
-			for _, line := range b.recordedRuns() {
+			for _, line := range b.lastRunLines() {
 				lines[line] = true
 			}
 			linesOf[b.lastRunFile()] = lines
@@ -165,7 +165,7 @@ func fallbacksAmong(paths []string) map[string]bool {
 // snapshot. It also drops the marks of the files that are gone. A failure is only a warning.
 func (r *jobRun) setFallback(path string, isFallback bool) {
 	b := r.dir.withSystemPath(Backup{Info: backup.Info{Path: path}, Name: savedName(path)})
-	before := b.recordedRuns()
+	before := b.lastRunLines()
 	isFallbackLine := func(line string) bool { return strings.HasPrefix(line, fallbackPrefix) }
 	if !isFallback && !slices.ContainsFunc(before, isFallbackLine) {
 		return

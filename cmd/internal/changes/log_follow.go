@@ -154,20 +154,20 @@ func (w *CommitWriter) followRange(ctx context.Context, store dbconn.Reader, spa
 	guard := erasureGuard{path: w.s.Path()}
 	var (
 		decoder  view.Decoder
-		inFiles  view.Transaction // the current commit, unless it is from a server
+		localTx  view.Transaction // the current commit, unless it is from a server
 		lookedUp time.Time        // when the history was last found to have the current commit
 	)
 
 	// An engine.Commit lacks details that log prints, such as the position for --raw. So decode
-	// each local record into inFiles as the engine reads it, just before the callback below runs.
+	// each local record into localTx as the engine reads it, just before the callback below runs.
 	observed := view.WithObserver(view.WithKeyFilter(ctx, w.filter.keys), func(p *log.Piece) {
 		decoder.Reset()
-		decoder.Decode(&inFiles, p)
+		decoder.Decode(&localTx, p)
 	})
 
 	return follow(observed, w.s, store, span.from-1, func(store dbconn.Reader, c *remote.Commit) (err error) {
 		w.store = store
-		r := record{Transaction: &inFiles}
+		r := record{Transaction: &localTx}
 		if c.Replaced != nil {
 			if r, err = serverRecord(c); err != nil {
 				return err

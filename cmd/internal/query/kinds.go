@@ -37,15 +37,15 @@ func (k *Kind) Add(key string, value []byte) {
 	})
 }
 
-// mostKinds is the largest number of kinds that are summarized separately.
-const mostKinds = 12
+// maxKinds is the largest number of kinds that are summarized separately.
+const maxKinds = 12
 
 // Kinds returns the kinds of the keys in r, in order and with empty summaries. It reads only the
 // first key of each kind. In these cases, it returns a single kind for all of r:
 //
 //   - r has a Prefix, a Match function or a Limit, or has no keys.
 //   - Some key has no separator, or begins with a digit, as times and numbers do.
-//   - There are more than mostKinds kinds.
+//   - There are more than maxKinds kinds.
 func Kinds(tx engine.Tx, r engine.Range) (kinds []*Kind, err error) {
 	budget := new(field.Budget)
 	one := []*Kind{{Prefix: r.Prefix, budget: budget}}
@@ -57,7 +57,7 @@ func Kinds(tx engine.Tx, r engine.Range) (kinds []*Kind, err error) {
 		found = false
 		for e, err := range tx.Scan(engine.Range{From: next, To: r.To, Limit: 1, KeysOnly: true}) {
 			at := strings.IndexAny(e.Key, Separators)
-			if err != nil || at < 0 || (e.Key[0] >= '0' && e.Key[0] <= '9') || len(kinds) == mostKinds {
+			if err != nil || at < 0 || (e.Key[0] >= '0' && e.Key[0] <= '9') || len(kinds) == maxKinds {
 				return one, err
 			}
 			kinds = append(kinds, &Kind{Prefix: e.Key[:at+1], budget: budget})

@@ -75,8 +75,8 @@ func Each[T any](ctx context.Context, s *session.Session, tx engine.Tx, r engine
 		tx, p.where, p.limit = filtered.Tx, filtered.where, r.Limit
 		r.Limit, r.KeysOnly = 0, false // the conditions need the values
 	}
-	// The Scan of a plainTx would also report secrets that were only read ahead.
-	if plain, ok := tx.(*plainTx); ok {
+	// The Scan of a secretSkippingTx would also report secrets that were only read ahead.
+	if plain, ok := tx.(*secretSkippingTx); ok {
 		tx, p.skippedSecrets, p.limit = plain.Tx, plain.skipped, r.Limit
 		r.Limit = 0
 	}

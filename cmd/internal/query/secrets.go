@@ -27,14 +27,14 @@ func (sel *Selector) SkipSecrets(s *session.Session, c *cobra.Command) {
 	}
 }
 
-// A plainTx is a transaction whose scans leave out secrets.
-type plainTx struct {
+// A secretSkippingTx is a transaction whose scans leave out secrets.
+type secretSkippingTx struct {
 	engine.Tx
 	skipped *bool // set when a scan meets a secret
 }
 
 // Scan applies r.Limit itself, so that secrets do not count towards it.
-func (t *plainTx) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
+func (t *secretSkippingTx) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 	limit := r.Limit
 	r.Limit = 0
 	return func(yield func(engine.Entry, error) bool) {

@@ -12,7 +12,7 @@ import (
 // A Search is a regular expression whose matching can be canceled by a context.
 //
 // Package regexp stops only at the end of the text, which can take hours for a long text and a
-// large expression. So if the worst case exceeds quickSearch steps, a Search passes the text
+// large expression. So if the worst case exceeds maxUncheckedSteps steps, a Search passes the text
 // through a searchReader, which reports the end of the text once the context has ended. Match also
 // tries a prefilter first: a set of words of which a match must contain one (see prefilter.go).
 //
@@ -58,16 +58,16 @@ func (s *Search) MayMatch(text []byte) bool {
 // hasWord reports whether text contains a word of the prefilter, or the context has ended.
 func (s *Search) hasWord(text []byte) bool {
 	for i := range s.filter.words {
-		if s.filter.words[i].isIn(text) || (len(text) > quickSearch && s.ctx.Err() != nil) {
+		if s.filter.words[i].isIn(text) || (len(text) > maxUncheckedSteps && s.ctx.Err() != nil) {
 			return true
 		}
 	}
 	return false
 }
 
-// quickSearch is a number of steps that takes at most a few milliseconds. That much work may be
+// maxUncheckedSteps is a number of steps that takes at most a few milliseconds. That much work may be
 // done without checking the context.
-const quickSearch = 1 << 18
+const maxUncheckedSteps = 1 << 18
 
 // Match reports whether a text has a match. If the context has ended, it returns true, as
 // engine.Range.Match allows.
@@ -84,7 +84,7 @@ func (s *Search) Match(text []byte) bool {
 		}
 	}
 
-	if len(text)*s.size <= quickSearch {
+	if len(text)*s.size <= maxUncheckedSteps {
 		return s.Regexp.Match(text)
 	}
 	r := s.reader(text)
@@ -94,7 +94,7 @@ func (s *Search) Match(text []byte) bool {
 // FindIndex is like Regexp.FindIndex. If the context ends during the search, the result may be
 // wrong.
 func (s *Search) FindIndex(text []byte) []int {
-	if len(text)*s.size <= quickSearch {
+	if len(text)*s.size <= maxUncheckedSteps {
 		return s.Regexp.FindIndex(text)
 	}
 	r := s.reader(text)
@@ -132,7 +132,7 @@ type searchReader struct {
 }
 
 func (r *searchReader) ReadRune() (rune, int, error) {
-	if r.steps += r.s.size; r.steps > quickSearch {
+	if r.steps += r.s.size; r.steps > maxUncheckedSteps {
 		r.steps = 0
 		if r.s.ctx.Err() != nil {
 			return 0, 0, io.EOF

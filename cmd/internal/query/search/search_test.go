@@ -18,7 +18,7 @@ func TestSearchFindsTheSame(t *testing.T) {
 	} {
 		re := regexp.MustCompile(expression)
 		find := NewSearch(t.Context(), re)
-		find.size = quickSearch + 1 // as if each text were long
+		find.size = maxUncheckedSteps + 1 // as if each text were long
 		for _, text := range []string{"a", "b", "\nb", "abc", " b ", "aé.b", "\xffb", "é", "b\xff", "aabcb", "éabc", "x abc", "b\nb"} {
 			for _, text := range []string{text, "aaa" + text, text + "aaa", "éé" + text} {
 				got := fmt.Sprint(find.Match([]byte(text)), find.FindIndex([]byte(text)))

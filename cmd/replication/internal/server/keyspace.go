@@ -308,7 +308,7 @@ func (c *conn) copy(r *request) (err error) {
 			return redis.ErrSyntax
 		}
 	}
-	return c.transferOnce(r.words[1], r.words[2], db, replace, false)
+	return c.transferAndReply(r.words[1], r.words[2], db, replace, false)
 }
 
 // move implements MOVE key db.
@@ -317,12 +317,12 @@ func (c *conn) move(r *request) error {
 	if err != nil {
 		return err
 	}
-	return c.transferOnce(r.words[1], r.words[1], db, false, true)
+	return c.transferAndReply(r.words[1], r.words[1], db, false, true)
 }
 
-// transferOnce is transfer for COPY and MOVE. It refuses to transfer a key onto itself, and replies
+// transferAndReply is transfer for COPY and MOVE. It refuses to transfer a key onto itself, and replies
 // with 1 if the key was transferred, or else 0.
-func (c *conn) transferOnce(from, to []byte, db int, replace, remove bool) error {
+func (c *conn) transferAndReply(from, to []byte, db int, replace, remove bool) error {
 	if db == c.db && bytes.Equal(from, to) {
 		return redis.Error("ERR source and destination objects are the same")
 	}
