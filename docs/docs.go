@@ -1,13 +1,14 @@
-// Package docs turns sections of the manual into help topics, so that "kvsh help", the man pages and the Markdown
-// pages in this directory share one source.
+// Package docs turns sections of the manual into help topics, so that "kvsh help", the man pages
+// and the Markdown pages in this directory share one source.
 //
-// A comment above a heading marks a topic and gives its one-line summary:
+// topicPages names the page of each topic. A comment above a heading of that page marks the topic
+// and gives its one-line summary:
 //
 //	<!-- help modes: Output modes -->
 //	## Output modes
 //
-// The topic ends at the next heading of the same or a higher level. In addition, each page that README.md lists is a
-// guide, which help can show and search. No page is parsed until it is requested.
+// The topic ends at the next heading of the same or a higher level. In addition, each page that
+// README.md lists is a guide, which help can show and search. Pages are parsed only on demand.
 //
 // Other programs should not use this package.
 package docs

@@ -9,7 +9,8 @@ import (
 	"kvsh/man"
 )
 
-// Text renders the topic as plain text, without its title. Everything but code is wrapped to width columns.
+// Text renders the topic as plain text, without its title. Everything but code and headings is
+// wrapped to width columns.
 func (t Topic) Text(width int) string {
 	var b strings.Builder
 	var previous Block

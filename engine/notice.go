@@ -4,7 +4,7 @@ package engine
 // creation of the database or the recovery from a crash.
 type Notice struct {
 	Kind NoticeKind // zero if the notice is of none of the kinds below
-	Text string     // one line for people; its wording may change
+	Text string     // one line to show to the user; its wording may change
 }
 
 // A NoticeKind lets a program act on a notice without reading its text. Later releases may add kinds.
@@ -12,7 +12,7 @@ type NoticeKind int
 
 const (
 	NoticeCreated     NoticeKind = iota + 1 // the database was created
-	NoticeQuarantined                       // recovery moved uncommitted data from the log to quarantine/
+	NoticeQuarantined                       // recovery moved data from the log to quarantine/
 	NoticeWarning                           // something needs attention, such as lost data, so even a quiet program should show it
 	NoticeNetwork                           // the database is on a network file system, which is not supported
 )

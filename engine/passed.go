@@ -3,9 +3,9 @@ package engine
 import "time"
 
 // Passed is a lower bound on the real time: a time that has certainly passed. Old history and
-// expired values are erased by this bound, and not by the clock, because erasing cannot be undone.
-// One clock cannot give such a bound, because it may be wrong. It takes two commits whose clocks
-// are at least a day apart. For example:
+// expired values are normally erased by this bound, and not by the clock, because erasing cannot be
+// undone. One clock cannot give such a bound, because it may be wrong. It takes two commits whose
+// clocks are at least a day apart. For example:
 //
 //	commit at       Until          Seen
 //	Monday 9:00     none           Monday 9:00

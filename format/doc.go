@@ -9,11 +9,14 @@
 // # Promises
 //
 // The modes for programs do not shorten, replace or drop data, so the bytes of a key or value can
-// be restored from output that goes to a pipe or a file. (Options.Parse is an exception: it drops
-// the white space in JSON values, and writes the values Ada and "Ada" alike.) Two modes have a
-// limitation. Mode nul refuses data that contains a NUL, with ErrNUL. Mode raw writes bytes as they
-// are, so it does not show where an item ends if items may contain line feeds. The modes for people
-// (pretty, table, markdown and vertical) make no such promise.
+// be restored from output that goes to a pipe or a file. There are two exceptions. Options.Parse
+// drops the white space in JSON values, and writes the values Ada and "Ada" alike. In a cell of
+// kind Field, invalid Unicode may become U+FFFD.
+//
+// Three modes for programs have a limitation. Mode nul refuses data that contains a NUL, with
+// ErrNUL, and mode env refuses whatever CheckEnv rejects. Mode raw writes bytes as they are, so it
+// does not show where an item ends if items may contain line feeds. The modes for people (pretty,
+// table, markdown and vertical) do not promise that data can be restored.
 //
 // The modes pretty, vertical, jsonl, json, tsv and kvsh, and the functions Quote, Word and Safe,
 // protect the terminal from the data. They escape control bytes, escape sequences, invalid UTF-8

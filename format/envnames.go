@@ -71,7 +71,9 @@ var codeVariables = sync.OnceValue(func() []string {
 	CLOUDSDK_PYTHON* CLOUDSDK_CONFIG PSQLRC PGSYSCONFDIR MYSQL_HOME LIBMYSQL_* KVSH_*`)
 })
 
-// runsCode reports whether a value in an environment variable can make a program run other code, as a value in PATH can.
+// runsCode reports whether a value in an environment variable is known to let a program run other
+// code, as a value in PATH does. Any program may define such variables, so false does not prove
+// that the variable is harmless.
 func runsCode(name, value string) bool {
 	if isEverydaySetting(name, value) {
 		return false

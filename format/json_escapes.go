@@ -23,7 +23,8 @@ func Readable(value []byte) []byte {
 	return value
 }
 
-// Shown returns a value as these options show it: Readable for people, and as stored otherwise.
+// Shown returns a value as these options show it: as Readable returns it if ResolvesEscapes is
+// true, and otherwise as it is stored.
 func (o Options) Shown(value []byte) []byte {
 	if o.ResolvesEscapes() {
 		return Readable(value)
@@ -34,8 +35,9 @@ func (o Options) Shown(value []byte) []byte {
 // ReadableLine is Readable for whole lines of a value that is known to be JSON.
 func ReadableLine(text []byte) []byte { return resolveEscapes(text, true) }
 
-// Unescaped resolves all optional escapes in whole lines of JSON, for a search. The caller must
-// check that the value is JSON, which is best left until the search has found something.
+// Unescaped resolves the optional escapes in whole lines of JSON, even for invisible characters,
+// for a search. The caller must check that the value is JSON, which is best left until the search
+// has found something.
 func Unescaped(text []byte) []byte { return resolveEscapes(text, false) }
 
 // resolveEscapes replaces the optional escapes in text by their characters. If onlyVisible is set,
@@ -78,7 +80,8 @@ func resolveEscapes(text []byte, onlyVisible bool) []byte {
 }
 
 // optionalEscape decodes the escape that text begins with. The size is 0 if there is none, or if
-// JSON cannot do without it, as for a quote, a control character or half of a surrogate pair.
+// JSON cannot do without it, as for a quote, a control character or half of a surrogate pair. It is
+// also 0 for \ufffd.
 func optionalEscape(text []byte) (r rune, size int) {
 	if bytes.HasPrefix(text, []byte(`\/`)) {
 		return '/', len(`\/`)

@@ -54,7 +54,7 @@ func AppendJSON(dst, b []byte) []byte {
 
 // AppendEmbedded appends text, which must be valid JSON, without its white space, so that it can be
 // part of a line of JSON output. Any character that a terminal would not show as itself is then
-// inside a string, where it can be replaced by an escape.
+// inside a string, where it can be replaced by an escape. A byte that is not UTF-8 becomes \ufffd.
 func AppendEmbedded(dst, text []byte) []byte {
 	return words.Escape(dst, field.Compact(text), 0, 0, escapeJSON)
 }

@@ -188,8 +188,8 @@ func (t *tableRows) draw(texts [][]string, withHeadings bool) []byte {
 	return append(drawn, rest...)
 }
 
-// escapeMarkdown escapes everything in a line of text that GitHub Flavored Markdown could take for the end of a cell,
-// markup, HTML, mathematics or a link.
+// escapeMarkdown escapes the characters in a line of text that GitHub Flavored Markdown could take
+// for the end of a cell, markup, HTML, mathematics or a link. An e-mail address is left as it is.
 func escapeMarkdown(text string) string {
 	var b strings.Builder
 	for i := range len(text) {

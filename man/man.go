@@ -7,6 +7,7 @@
 //	.PP        a new paragraph            .TP        a term, followed by its indented text
 //	.RS, .RE   begin and end an indent    .nf, .fi   begin and end verbatim lines
 //	.br        a line break               .sp        an empty line
+//	.nh        no hyphenation             .ad l      no justification
 //
 // Other programs should not use this package.
 package man

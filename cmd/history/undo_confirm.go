@@ -23,7 +23,8 @@ import (
 //	revert              refuses in strict mode what confirmOtherAuthor asks about
 //
 // Each check uses a dry run to find out what the undo would do. Another commit may arrive after the
-// dry run, so the check then either pins the revision or makes sure that nothing was written.
+// dry run, so confirmOtherAuthor and revert pin the revision. confirmCount refuses if a transaction
+// was committed while it waited for the user.
 
 // isPlain reports whether an undo names nothing, and so reverts whatever was written last.
 func isPlain(o *history.UndoOptions) bool {

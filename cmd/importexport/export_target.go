@@ -19,10 +19,11 @@ import (
 // This file decides where an export goes, in which format, and whether the file that it replaces
 // must be kept. The first of these that names a format wins:
 //
-//  1. --format
-//  2. the extension of the file after --output, or after > in the kvsh shell
-//  3. the output mode (-m)
-//  4. the default, which is JSON lines
+//	1. --format
+//	2. the extension of the file after --output, or after > in the kvsh shell, if export can write
+//	   that format
+//	3. the output mode (-m)
+//	4. the default, which is JSON lines
 //
 // Package userfile examines and replaces the user's files.
 
@@ -191,9 +192,12 @@ func warnOfAppending(s *session.Session, o exportOptions, t exportTarget) {
 	}
 }
 
-// mustKeepOldFile reports whether the file that the export replaces is an original, which must be
-// kept at userfile.KeptPath. An earlier export should not be kept: each file has only one such
-// copy, so keeping the export could overwrite the copy of the real original.
+// mustKeepOldFile reports whether the file that the export replaces seems to be an original, which
+// must be kept at userfile.KeptPath. An earlier export should not be kept: each file has only one
+// such copy, so keeping the export could overwrite the copy of the real original.
+//
+// The guess can be wrong either way. A file whose extension names a format that export writes, such
+// as .csv or .env, is normally replaced without a copy.
 func mustKeepOldFile(ctx context.Context, s *session.Session, o exportOptions, t exportTarget) bool {
 	info, err := os.Stat(t.name)
 	if err != nil || !info.Mode().IsRegular() {

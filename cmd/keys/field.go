@@ -83,7 +83,7 @@ func (f fieldFlag) put(old engine.Entry, exists bool, change func(field.Value) (
 }
 
 // set returns the value of old with the field replaced by text, which is JSON if isJSON is set and
-// otherwise a string. It refuses to let a string replace a number, a boolean, an array or an
+// otherwise a string. Without isJSON, it refuses to replace a number, a boolean, an array or an
 // object, because the user has probably forgotten --parse.
 func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) ([]byte, error) {
 	if f == "" {
@@ -143,7 +143,7 @@ func (f fieldFlag) append(old engine.Entry, exists bool, text []byte, isJSON boo
 }
 
 // appendLine returns value with one more line. If value is a JSON object or array, the line must be
-// one too, so that the result is JSON Lines. Any other text would ruin the value, and is refused.
+// one too, as in JSON Lines. Any other text would ruin the value, and is refused.
 func appendLine(value, line []byte) ([]byte, error) {
 	switch {
 	case secret.Is(value):

@@ -38,7 +38,7 @@ func doubtOperands(c *cobra.Command, s *session.Session, args []string, isPlain,
 	}
 	cmdline.DoubtAssignments(s, c, args)
 
-	// After --, no value is a mistake. With --secret, a dash does read stdin.
+	// After --, the value is meant literally. With --secret, a dash does read stdin.
 	if isSecret || c.ArgsLenAtDash() >= 0 {
 		return
 	}
@@ -84,8 +84,9 @@ type replacement struct {
 // doubt raises a doubt if the new value looks like the output of a program that has failed. Call it
 // before tx writes the key. It reads the old value only if that can make a difference.
 func (r *replacement) doubt(ctx context.Context, s *session.Session, tx engine.Tx) error {
-	// A value in a line of a kvsh script is meant as it is written, because no shell has put the
-	// output of a program there.
+	// A value in a line of a kvsh script is taken as it is written, because kvsh substitutes no
+	// program's output there. A shell that has built the script, as for -c, may have done so, but
+	// kvsh cannot tell.
 	isLiteral := s.Settings.InScript && !r.isInput
 	isEmptyInput := r.isInput && isBlank(r.value)
 	mayBeRefused := s.Settings.Strict && !isLiteral && !isJSONData(r.value)

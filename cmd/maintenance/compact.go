@@ -34,6 +34,9 @@ import (
 //	compact --keep 1d   24h      history older than a day, by the clock
 //	compact --keep 0s   0        every overwritten, deleted or expired value
 //
+// In a local database, a plain compact also removes newer history if the history has outgrown its
+// size limit.
+//
 // A time is confirmed by two commits at least a day apart; see engine.Passed. On an idle database,
 // a plain compact may therefore leave history that is old enough by the clock. This file calls that
 // history unconfirmed, and suggests the --keep that would remove it.
@@ -185,7 +188,7 @@ func compact(ctx context.Context, s *session.Session, o local.CompactOptions, ke
 	}
 
 	compacting, end := s.WithProgress(ctx, "compact")
-	// Remove the files of unheld locks first. On a full disk, that makes room for the merge.
+	// Remove the files of unheld locks first. On a full disk, that may make room for the merge.
 	s.Locks().RemoveAllFree(compacting)
 	err = db.Compact(compacting, o)
 	end()

@@ -19,7 +19,7 @@ import (
 )
 
 // compact --keep and config history.keep can both shorten the history, which cannot be undone. So
-// both announce how much history is affected before they act.
+// both tell a user at a terminal how much history is affected before they act.
 //
 // One spelling is a trap. Here 6m means six minutes, but a user who knows the rules of snapshot
 // save --keep may mean six months. Such a value is called ambiguous, and a user at a terminal must

@@ -22,8 +22,7 @@ import (
 // one under another name. Both read only a plain snapshot file, so any other source is first copied
 // to a temporary file.
 
-// An installJob creates or replaces a local database from a source that has passed all checks, and
-// reports the result.
+// An installJob creates or replaces a local database from a source, and reports the result.
 type installJob struct {
 	session *session.Session
 	request *backups.Request
@@ -63,9 +62,9 @@ func (j installJob) run(ctx context.Context, target string) error {
 	})
 }
 
-// unpackDirectory returns the directory in which a restore to target keeps the temporary plain copy
-// of a snapshot. That is the parent of target, or target itself if only target is writable, as for
-// a volume that is mounted in a read-only directory.
+// unpackDirectory returns the directory in which a restore to target normally keeps the temporary
+// plain copy of a snapshot. That is the parent of target, or target itself if only target is
+// writable, as for a volume that is mounted in a read-only directory.
 func unpackDirectory(target string) string {
 	isWritable := func(dir string) bool { return unix.Access(dir+"/.", unix.W_OK) == nil }
 	parent := ospath.Dir(target)
@@ -82,8 +81,8 @@ func (j installJob) installSnapshot(ctx context.Context, snapshot, target string
 		return &installation{info: info, path: target}, err
 	}
 
-	// The keys that --replace changes are marked as newly written, so that the next sync spreads
-	// the restore instead of undoing it.
+	// If the database is synced, the keys that --replace changes are normally marked as newly
+	// written, so that the next sync spreads the restore instead of undoing it.
 	marker := syncMarker{s: j.session, path: target}
 	options.Amend = func(draft func() (string, error)) error { return marker.amend(ctx, draft) }
 	info, oldPath, err := backup.RestoreInPlace(ctx, snapshot, target, options)

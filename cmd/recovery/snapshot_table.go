@@ -18,14 +18,16 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// snapshot ls and snapshot verify print the same table, with a row for each intact backup. They
-// differ in the backupCheck that they pass to listBackups.
+// snapshot ls and snapshot verify print the same table, with a row for each backup that passes the
+// command's backupCheck. The check of ls normally looks only at the two ends of a file (see
+// backups.Read), so ls may list a damaged backup.
 //
 // Two columns need explaining. The origin says whether a backup is of the database that the user
 // has named, or of another copy, history or database. The last run is the time of a later "snapshot
 // save" that wrote no file because nothing had changed.
 
-// A backupCheck returns the name under which a backup is listed, and an error unless it is intact.
+// A backupCheck returns the name under which a backup is listed, and an error if it finds a
+// problem.
 type backupCheck func(*backups.Backup) (name string, err error)
 
 // listBackups writes a row for each backup that passes check, and prints an error for each of the

@@ -128,7 +128,7 @@ func backupsAt(s *session.Session, path string, checksAge bool) ([]backups.Backu
 	case len(list) == 0:
 		return nil, exit.Refusedf("%s holds no snapshot", quote.Word(path))
 	case checksAge && isDatabaseNamed(s):
-		// In a shared directory, the files of other users' databases do not count.
+		// In a shared directory, the unreadable files of other users' databases do not count.
 		return backups.WithoutOthers(list, backups.NameOf(s.Path())), nil
 	}
 	return list, nil
@@ -186,9 +186,9 @@ func isDatabaseNamed(s *session.Session) bool {
 	return s.Settings.DB != "" || inEnvironment
 }
 
-// checkAge returns an error unless the intact backups in the file or directory from include one
-// that was current within maxAge. If the user has named a database, the backup must be of that
-// database.
+// checkAge checks that the intact backups in the file or directory from are recent. If the user has
+// named a database, one of its backups must have been current within maxAge. Otherwise each backup
+// job that has saved there normally needs such a backup; see backups.CheckAge.
 func checkAge(ctx context.Context, s *session.Session, from string, intact []backups.Backup, maxAge time.Duration) error {
 	s.Tell(backups.Divergences(intact)...)
 	if !isDatabaseNamed(s) {

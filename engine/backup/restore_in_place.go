@@ -27,9 +27,10 @@ import (
 // The new one does not have these commits. If there is no database at path, RestoreInPlace is like
 // Restore, and kept is empty.
 //
-// The state of the snapshot gets a revision after the newest one of the old database. So every
-// revision number still means one state. For the same reason, the history in a snapshot is left
-// out.
+// If the snapshot is of the old database, and the old manifest is readable, the state of the
+// snapshot gets a revision after the newest one of that database. So every revision number still
+// means one state. The history in a snapshot would not fit that numbering, and a replacement always
+// leaves it out.
 //
 // Unlike kvsh restore --replace, RestoreInPlace does not mark the restored keys as newly written.
 // If the database is synced, the next sync brings back the newer values of the other copies. To

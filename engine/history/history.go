@@ -1,7 +1,7 @@
 // Package history works with the past states of a store. [Undo] reverts transactions, [Diff]
 // compares two states, and [Hash] identifies one. They work with the interfaces [Store] and [Tx],
-// wherever the data is. A store can have more methods that make them faster: see [Loader],
-// [Comparer], [Lister] and [Reader].
+// wherever the data is. A store or its transactions can have more methods, which this package and
+// others use: see [Loader], [Comparer], [Lister], [Reader] and [FamilyLister].
 //
 // Commits are numbered from 1. That number is the revision, and the commit's timestamp is its
 // stamp. Each write or delete of a key adds a version of the key. The state at a revision consists

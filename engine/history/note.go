@@ -8,8 +8,8 @@ import (
 	"kvsh/engine"
 )
 
-// An undo records in a note which revisions it has reverted. All notes are written to one reserved
-// key, so the versions of that key are the list of all undos.
+// If UndoOptions.Note is set, an undo records in a note which revisions it has reverted. All notes
+// are written to one reserved key, so the versions of that key are the list of these undos.
 const (
 	undoFamily = ".undo"
 	undoKey    = "last"
@@ -44,7 +44,7 @@ type undoNote struct {
 	after, upTo engine.Rev
 	scope       undoScope
 
-	// isRedo means that the reverted revision was itself an undo.
+	// isRedo means that UndoOptions.Redo was set, so the reverted revision was itself an undo.
 	isRedo bool
 
 	// isMerge means that the undo was asked to revert single fields. isRangeMerge means that it has

@@ -71,9 +71,9 @@ type UndoOptions struct {
 	DryRun bool
 
 	// Each, if not nil, is called for each key that Undo would write, in order, before anything is
-	// written. If others commit meanwhile, Undo may start again, and call Each again for all keys.
-	// Old is the present entry, and New is the entry that replaces it. Each must not call the
-	// store.
+	// written. If the undo is large, or others commit meanwhile, Undo may start again, and call
+	// Each again for all keys. Old is the present entry, and New is the entry that replaces it.
+	// Each must not call the store.
 	Each func(family string, d Difference)
 
 	// Report, if not nil, receives the details of the Undo, even if its transaction fails.
@@ -95,7 +95,7 @@ func (o *UndoOptions) check() error {
 
 // An UndoReport has the details of an Undo that a user may not expect.
 type UndoReport struct {
-	// Revs has the revisions that Last, Again or Author chose, newest first.
+	// Revs has the revisions that Last, Again, Redo or Author chose, newest first.
 	Revs []engine.Rev
 
 	// Reverted has the revisions of Author whose writes this Undo has reverted in some key, newest
@@ -103,7 +103,7 @@ type UndoReport struct {
 	Reverted []engine.Rev
 
 	// SkippedSync is the newest revision that Last or Again passed over because it arrived by sync,
-	// or 0 if there is none.
+	// or 0 if there is none. A revision that has changed only the reserved families does not count.
 	SkippedSync engine.Rev
 
 	// Kept has the keys that Author, Merge or KeepChanged leaves because of a later write, each
@@ -141,8 +141,8 @@ type UndoResult struct {
 	// It is 0 for DryRun.
 	Rev engine.Rev
 
-	// Undo reverted the revisions in the range (After, UpTo]. For Last, this excludes the revisions
-	// that arrived by sync.
+	// Undo reverted the revisions in the range (After, UpTo]. For Last and Author, only those in
+	// UndoReport.Revs count.
 	After engine.Rev
 	UpTo  engine.Rev
 
@@ -160,7 +160,7 @@ type ChangedError struct {
 // A ChangedKey is a key that was changed after the revision to undo.
 type ChangedKey struct {
 	Family, Key string
-	Rev         engine.Rev // the revision of its newest version
+	Rev         engine.Rev // the later write, which is normally the key's newest version
 }
 
 // maxChanged is how many keys a ChangedError lists.

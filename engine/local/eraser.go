@@ -42,7 +42,7 @@ type eraser struct {
 	// copyTables makes these decisions, and copyRecords follows them. Both maps lead from an
 	// internal key (the column family, NUL and the key) to the revision of a write.
 	keptValues    map[string]engine.Rev // the current values that forgetEarlier keeps
-	expiredWrites map[string]engine.Rev // the last writes that have expired, and become deletes
+	expiredWrites map[string]engine.Rev // the last writes that have an expiry, and become deletes
 
 	// These findings go into the manifest of the copy.
 	erasures       []engine.Erasure
@@ -77,8 +77,8 @@ func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) 
 	man.SetErasures(append(man.Erasures(), e.erasures...))
 
 	// The tail of the old log is now in the tables. As in a flush, its commits must advance the
-	// proven time (engine.Passed), by which retention measures age. Otherwise no history would ever
-	// age.
+	// proven time (engine.Passed), by which retention measures age. Otherwise frequent forgets
+	// could keep the history from ever aging.
 	tail, err := from.readTail(e.ctx, man, end.Rev, nil)
 	if err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ type Info struct {
 	HistoryTime time.Time  // the earliest time whose state can be read; zero: all states can
 	Fsync       string     // the setting fsync
 	Replica     bool       // the setting replica is on
-	Bytes       int64      // size of all folders of the database
+	Bytes       int64      // size of tables/, log/, history/ and quarantine/
 	TableBytes  int64      // size of tables/, a part of Bytes; the rest is the log and old values
 }
 

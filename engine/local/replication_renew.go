@@ -40,9 +40,9 @@ func replicaIDAt(man *manifest.Manifest, rev engine.Rev) string {
 }
 
 // isMerelyBehind reports whether a snapshot comes from the same sender as the replica old. If so,
-// that sender has only moved on since. A sender is identified by its copy ID, which a restore or a
-// repair changes, and by the place of its directory, which cp changes. After such a change, the
-// replica may have data that exists nowhere else.
+// that sender has normally only moved on since. A sender is identified by its copy ID, which a
+// restore or a repair changes, and by the place of its directory, which cp changes. After such a
+// change, the replica may have data that exists nowhere else.
 func isMerelyBehind(old, snapshot *manifest.Manifest) bool {
 	sender := old.Setting(manifest.SettingSender, "")
 	return sender != "" && sender == snapshot.Setting(manifest.SettingSender, "")

@@ -27,8 +27,8 @@ const (
 )
 
 // Versions implements history.Store. Of the versions from before the beginning of history, it
-// yields only the version that was current at the beginning, and only if it is a value. The files
-// may still have others, but which ones depends on earlier merges.
+// yields only the version that was current at the beginning, and only if it was a live value then.
+// The files may still have others, but which ones depends on earlier merges.
 func (db *DB) Versions(ctx context.Context, family, key string) iter.Seq2[engine.Entry, error] {
 	return db.versions(ctx, family, key, versionsInHistory)
 }

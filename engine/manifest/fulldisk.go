@@ -13,9 +13,10 @@ func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// WriteOnFullDisk is like Write, but also works if there is no room for the temporary files that
-// Write needs. It then overwrites MANIFEST and MANIFEST.copy in place, one after the other. That
-// takes no free block unless a file grows, or the file system copies on write, as btrfs does.
+// WriteOnFullDisk is like Write, but normally also works if there is no room for the temporary
+// files that Write needs. It then overwrites MANIFEST and MANIFEST.copy in place, one after the
+// other, unless one of them is missing or has a second hard link. Overwriting takes no free block
+// unless a file grows, or the file system copies on write, as btrfs does.
 //
 // While one file is being overwritten, the other is a complete manifest. After a crash, the next
 // writer restores the damaged file from it.

@@ -9,9 +9,10 @@ import (
 
 // An Identity says which database a directory holds, and which copy of it.
 //
-// All copies of a database have the same ID, and each has its own 64-bit number, the copy ID. A
-// restored snapshot is a new copy. If it replaces another copy, it keeps the upper half of that
-// number, so that its backups continue the series of the old copy:
+// All copies of a database have the same ID, and each copy that kvsh makes has its own 64-bit
+// number, the copy ID. (A copy made with cp keeps the number; see place.go.) A restored snapshot is
+// a new copy. If it replaces another copy, it keeps the upper half of that number, so that its
+// backups continue the series of the old copy:
 //
 //	                        ID  Copy
 //	the original            A   11111111 22222223

@@ -18,8 +18,8 @@ const (
 // of the revision and the timestamp of that copy's last commit.
 //
 // Replication uses it after a repair that has left gaps in the history. The gaps suggest that a
-// replica may have values that the repair has lost. But a replica that still ends with this commit
-// has no such current value.
+// replica may have values that the repair has lost. But if a replica still ends with this commit,
+// the repair has lost none of that replica's current values.
 type RepairSource struct {
 	Rev   engine.Rev
 	Stamp engine.Stamp

@@ -13,8 +13,8 @@ import (
 )
 
 // MaxTableSize is the limit for the keys and values of a table, in bytes. With the metadata of the
-// versions, a file has at most 64 MiB. The older versions of its last key can exceed both limits,
-// because a RunWriter never splits the versions of one key between tables.
+// versions, a file normally has at most 64 MiB. The older versions of its last key can exceed both
+// limits, because a RunWriter never splits the versions of one key between tables.
 const MaxTableSize = 40 << 20
 
 // A RunWriter writes a sorted run: a series of tables whose ranges of keys do not overlap. It

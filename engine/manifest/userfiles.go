@@ -52,7 +52,8 @@ func hasDataFile(dir *vfs.Dir) bool {
 }
 
 // IsUserFile reports whether an entry of log/, history/, tables/ or quarantine/ is neither a file
-// of the database nor a copy of one.
+// of the database nor a copy of one. The attribute files of macOS (see IsFinderFile) do not count
+// as the user's either.
 func IsUserFile(dir *vfs.Dir, folder string, e fs.DirEntry) bool {
 	path := ospath.Join(folder, e.Name())
 	if e.IsDir() {

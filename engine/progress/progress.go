@@ -24,8 +24,8 @@ type Progress struct {
 }
 
 // With returns a context whose operations report their progress to f. Load, Snapshot, Restore,
-// Check, Compact, Diff, Undo and backup.Verify are among those that do. They call f many times a
-// second, from several goroutines at once, so reports may arrive out of order. f must not block.
+// Check, Compact, Diff, Undo and backup.Verify are among those that do. They may call f many times
+// a second, from several goroutines at once, so reports may arrive out of order. f must not block.
 func With(ctx context.Context, f func(Progress)) context.Context {
 	return context.WithValue(ctx, progressKey{}, f)
 }

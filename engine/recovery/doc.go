@@ -15,9 +15,11 @@
 //     may have been acknowledged, so recovery makes them durable and keeps them. It does the same
 //     if MARK is damaged, or if a later record shows that MARK was replaced with an older one.
 //   - torn: the bytes after the last good record are not a record, and nothing proves that they
-//     were ever acknowledged. Recovery moves them to quarantine/. If MARK is exact, even complete
-//     records after its end count as torn: no reader has seen them, so they must not appear later.
-//   - damaged: acknowledged bytes cannot be read. Recovery changes nothing, and nobody can write.
+//     were ever acknowledged. Recovery normally moves them to quarantine/; see LogEnd.MayDiscard.
+//     If MARK is exact, even complete records after its end count as torn: no reader has seen them,
+//     so they must not appear later.
+//   - damaged: acknowledged bytes cannot be read, or there are bad bytes and no usable MARK to
+//     judge them by. Recovery changes no data, and nobody can write.
 //
 // Bad bytes are known to have been acknowledged if MARK is past them, or if a complete record after
 // them has the flag that says that every earlier record was durable. After a restart, though,

@@ -148,10 +148,11 @@ func (b *builder) plausibleCommits(firstSupplied []log.Position) (commits []log.
 
 // positionBefore returns the revision before the first of segments, with a made-up stamp.
 //
-// The segments may begin with lost records, and each placeholder takes the stamp of its predecessor plus 1. So positionBefore
-// counts back from the earliest known stamp, by 1 per revision. If revisions 5 and 6 are lost and 7 has the stamp 900, it
-// returns revision 4 with 897, and the placeholders get 898 and 899. Real stamps increase by at least 1 per revision, so the
-// result is never earlier than the real stamp.
+// The segments may begin with lost records, and each placeholder takes the stamp of its predecessor
+// plus 1. So positionBefore counts back from the earliest known stamp, by 1 per revision. If
+// revisions 5 and 6 are lost and 7 has the stamp 900, it returns revision 4 with 897, and the
+// placeholders get 898 and 899. Real stamps increase by at least 1 per revision, so the result is
+// normally no earlier than the real stamp.
 func (w *logWriter) positionBefore(segments []*keptSegment) log.Position {
 	first := segments[0].First
 

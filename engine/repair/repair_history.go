@@ -23,6 +23,10 @@ import (
 //	3. Nothing that was trimmed (removed because of its age) may come back. Only MANIFEST can tell
 //	   trimmed history from lost history, so the repair takes no history if MANIFEST is lost.
 //
+// Two functions read a history earlier, outside these rules. lastOrigin looks up which copy wrote
+// the last commit, and copyRecordedDeletes takes tombstones from a snapshot whose copy has lost
+// data.
+//
 // A gap is a range of revisions that a repair has left incomplete (repair_plan_gaps.go).
 
 // An UnusedHistory is a snapshot with history that the repaired database will lack.
@@ -99,7 +103,8 @@ func (g *gatherer) takeHistory(lost []*Loss) error {
 }
 
 // isUnreadableHistory reports whether an error means that the history of a snapshot cannot be read.
-// That never stops a repair.
+// The repair then goes on without that history. A checksum error shows earlier, when assess
+// verifies the file, and makes the whole snapshot unusable.
 func isUnreadableHistory(err error) bool {
 	return errors.Is(err, engine.ErrDamaged) || errors.Is(err, engine.ErrNewer)
 }

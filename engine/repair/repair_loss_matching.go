@@ -77,9 +77,10 @@ func countFoundIn(losses []*Loss, v *table.Version, wasInTable bool) bool {
 	return true
 }
 
-// ownerOf returns the loss that v belongs to. It returns nil if there is none, or if v fits losses
-// in several tables, as it can after an earlier repair. Within a table the first loss wins, because
-// salvage lists single blocks before a range that encloses them.
+// ownerOf returns the loss that v belongs to, or nil if there is none. If v fits losses in several
+// tables, as it can after an earlier repair, the result is nil unless one of them lists v or is the
+// import that wrote v. Within a table the first loss wins, because salvage lists single blocks
+// before a range that encloses them.
 func ownerOf(losses []*Loss, v *table.Version) *Loss {
 	var owner *Loss
 	isAmbiguous := false

@@ -18,10 +18,10 @@ import (
 //	unproven  Inexact, Unproven  These states rely on a snapshot of a copy that may have diverged.
 //	end       Inexact, OpenEnd   Transactions after this revision may be lost.
 //
-// The command snapshot save reports an earlier backup whose record is lost if it lies in a "state"
-// gap that reaches the repair's last revision, because that file may have a write that exists
-// nowhere else. An "unproven" gap alone is no reason for a report, because the user has accepted
-// it.
+// The command snapshot save compares earlier backups with the log. If the record of a backup's last
+// commit is lost, and lies in a "state" gap that reaches the repair's last revision, the command
+// reports that backup, because it may have a write that exists nowhere else. An "unproven" gap
+// alone is no reason for a report, because the user has accepted it.
 
 // addInexact extends InexactFrom and InexactTo to cover the states that a loss affects.
 func (p *Plan) addInexact(l *Loss) {

@@ -158,10 +158,10 @@ func (g *gatherer) hasPlausibleHeader(rev engine.Rev) bool {
 
 // fitsChecksumChain reports whether the last commit of a snapshot is the commit whose record the
 // database has lost at that revision. Each record has the checksum of its predecessor. So the
-// function rebuilds the lost record from the snapshot, and compares its checksum with the checksum
-// that the next record expects.
+// function rebuilds the lost record from the current versions of the snapshot, and compares its
+// checksum with the checksum that the next record expects.
 //
-// A snapshot has neither deletes nor messages, so this works only for commits without them. A
+// Those versions show neither deletes nor messages, so this works only for commits without them. A
 // result of false therefore does not show that the commits differ.
 func (g *gatherer) fitsChecksumChain(s *sourceSnapshot) (bool, error) {
 	_, isKnown := g.evidence.stamps[s.rev()]
@@ -176,7 +176,7 @@ func (g *gatherer) fitsChecksumChain(s *sourceSnapshot) (bool, error) {
 	}
 	record.Prev = g.evidence.neighbors[s.rev()-1].sum
 
-	// The snapshot has neither the author nor the flags of the commit. Guess that the author was
+	// The versions have neither the author nor the flags of the commit. Guess that the author was
 	// the same as in the next record, and try the flags with and without FlagAllDurable.
 	record.Author = next.author
 	for _, flags := range []byte{log.FlagAllDurable, 0} {

@@ -172,8 +172,10 @@ func (g *gatherer) hasOwnInexactGap(s *sourceSnapshot) bool {
 	})
 }
 
-// mayBeOurs reports whether a version in a snapshot could have been written to this database. A
-// version that another copy wrote, or that follows a known divergence, could not.
+// mayBeOurs reports whether a version in a snapshot could have been written to this database. It
+// accepts every version of a shared commit or of an authoritative snapshot. Any other version is
+// rejected if, for example, another copy has written it and saved the snapshot, or if it follows a
+// known divergence.
 func (g *gatherer) mayBeOurs(s *sourceSnapshot, v *table.Version) bool {
 	if s.isSharedAt(v.Rev) || s.isAuthoritative {
 		return true

@@ -13,7 +13,8 @@ import (
 // writes them to tables of their own. All of them count when the repair works out its losses. But
 // two kinds must stay out of the repaired database, and adoptStaged filters them out:
 //
-//   - Values that the user has erased with the command forget after the snapshot was saved.
+//   - Values that the user has erased with the command forget after the snapshot was saved. This
+//     works only for the erasures that MANIFEST still lists.
 //   - Versions that the history of a snapshot has made redundant (see savedHistory). Suppose that a
 //     snapshot of revision 9 lacks key k, so the repair has made up a tombstone at revision 9. If
 //     the history then supplies the real delete at revision 7, the synthetic tombstone is dropped.

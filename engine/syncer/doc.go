@@ -68,8 +68,8 @@
 // next round:
 //
 //   - a key that loses a conflict;
-//   - a key for which the other end offers the same outdated write twice, as clients before 1.3
-//     do until they get a newer one;
+//   - a key for which the other end offers the same outdated write twice, as clients before 1.3 do
+//     until they get a newer one;
 //   - a key whose TTL was renewed, if its old TTL has run out or will within a minute;
 //   - a key whose old value the command forget has erased.
 //
@@ -78,20 +78,25 @@
 // others write faster than it can pick a revision. That is the case if they write more than 40,000
 // keys during that step, or repeatedly more than fits in a transaction of etcd.
 //
+// A transaction may still arrive in several commits: if it has more than 40,000 keys or 32 MiB, or
+// if the receiving store refuses a batch of writes as too large (batch.go).
+//
 // # Conflicts
 //
 // A writer is identified by its copy ID together with the inode and birth time of its directory, so
-// copies made with cp -r count as separate writers. A version vector is capped at 32 entries;
-// dropping an entry can only cause a false conflict.
+// copies made with cp -r count as separate writers. A version vector is capped at 32 entries for
+// the writes that its writer had seen, and 32 for the concurrent writes that lost; dropping an
+// entry can only cause a false conflict.
 //
 // The version vector never affects which write wins. It only feeds classifyConflict, which decides
 // whether a change was discarded. Equal values do not conflict, with two exceptions: an integer
 // that both sides changed, which may be a lost increment, and a value that expires on only one
 // side.
 //
-// Each conflict is stored in the reserved family .conflicts, with the losing value and the author
-// and time of both writes. Both sides of the sync record it, and so does any copy in which the
-// losing write is replaced later. The records themselves are not synced.
+// Up to [MaxConflicts] conflicts are stored in the reserved family .conflicts, normally with the
+// losing value and the author and time of both writes. Both sides of the sync record a conflict,
+// and so does any copy in which the losing write is replaced later. The records themselves are not
+// synced.
 //
 // # Keys in the family .sync
 //

@@ -18,9 +18,9 @@ import (
 // them.
 
 // Export calls put for each key of a synced store, with the writes that recreate the key and its
-// sync metadata in a store that numbers its revisions differently. The writes of one call must be
-// committed together. The copied keys keep their versions, so that they do not win over the writes
-// that other copies have made since.
+// sync metadata in a store that numbers its revisions differently. A very long key may be passed
+// twice. The writes of one call must be committed together. The copied keys keep their versions, so
+// that they do not win over the writes that other copies have made since.
 func Export(ctx context.Context, from Store, put func(...engine.Write) error) error {
 	s := storeEnd{Store: from}
 	if err := s.prepare(ctx); err != nil {
@@ -64,7 +64,7 @@ func exportKey(tx engine.Tx, k *keyState, keep time.Duration, put func(...engine
 // would write, dated as if an earlier sync had written them. A copy needs these entries if it keeps
 // the revisions of the writes, but not the IDs of the stores that committed them. Without the
 // entries, it would give other versions to the writes that were not synced yet, which causes false
-// conflicts.
+// conflicts. If the store was never synced, put is not called.
 //
 // Only the implementation of a store needs PendingNotes. The keys of the entries consist of the
 // family, NUL and the key.

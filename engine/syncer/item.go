@@ -197,8 +197,8 @@ func retentionOf(keep time.Duration) time.Duration {
 }
 
 // asWrite returns the write that stores the metadata. The metadata of a tombstone or an expiring
-// value expires too, after minRetention or keep, whichever is longer. That period starts at the
-// latest of the times involved, so that a wrong clock cannot shorten it.
+// value expires too, after retentionOf(keep) plus retentionMargin. That period starts at the latest
+// of the times involved, so that it is not cut short if this store's clock is behind the writer's.
 func (meta *keyedMetadata) asWrite(now time.Time, keep time.Duration) engine.Write {
 	w := engine.Write{Family: syncFamily, Key: meta.id, Value: meta.encode()}
 	if meta.deleted || meta.expires != 0 {

@@ -145,9 +145,9 @@ func (m *merge) scanConflicts() error {
 	return nil
 }
 
-// clearResolved removes the conflicts whose losing write an incoming write repeats. Such a write
-// means that someone has resolved the conflict with Take in another copy. The record of a lost
-// increment stays, because its winner and loser have the same value.
+// clearResolved removes the conflicts whose losing write an incoming write repeats, as it does
+// after someone has resolved the conflict with Take in another copy. The record of a lost increment
+// stays, because its winner and loser have the same value.
 func (m *merge) clearResolved(incoming *item) error {
 	family, key := incoming.split()
 	if len(m.hasConflicts) == 0 || !m.hasConflicts[history.ConflictHash(family, key)] {

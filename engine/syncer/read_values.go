@@ -13,8 +13,8 @@ import (
 // travels as an item: its value, and its sync metadata, which has the version that decides whether
 // it wins. Three rules shape the result:
 //
-//   - The values come from the round's readPoint, one revision of the store, so that transactions
-//     arrive whole. A key that has changed since then is looked up in the history.
+//   - The values normally come from the round's readPoint, one revision of the store, so that
+//     transactions arrive whole. A key that has changed since then is looked up in the history.
 //   - A version must be durable before another copy sees it, so missing metadata is stored first.
 //   - The result ends with the item that brings it to maxBytes. The caller asks again for the rest.
 

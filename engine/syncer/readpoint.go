@@ -44,7 +44,8 @@ func newReadPoint(rev, metadataRev engine.Rev, now int64) *readPoint {
 const maxReadPointAttempts = 3
 
 // setReadPoint stores the metadata of the writes that a scan has found, and sets s.readPoint. If
-// other programs are too fast for that, it leaves the round without a read point, and returns nil.
+// other programs keep making its transaction too large, it leaves the round without a read point,
+// and returns nil. If the scan cannot be continued, it returns errLogUnusable.
 //
 // The scan must begin at or before the watermark, and end at s.reportedUpTo, the last commit that
 // the round covers. If others write meanwhile, both the scan and s.reportedUpTo advance.

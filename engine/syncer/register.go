@@ -145,8 +145,8 @@ const clockTolerance = 60_000
 func (s *storeState) clockHasReached(time int64) bool { return time < s.now+clockTolerance }
 
 // currentMetadata returns the metadata that a key should have, given its stored metadata and its
-// latest write. The result depends only on what the store holds, so a store that is rolled back
-// assigns the same versions again.
+// latest write. A new version is derived only from what the store holds, so a store that is rolled
+// back assigns the same versions again.
 func (s *storeState) currentMetadata(stored metadata, latest latestWrite) metadata {
 	if s.isUpToDate(&stored, &latest) {
 		return stored

@@ -35,7 +35,9 @@ func (s *storeEnd) beginRound(ctx context.Context, since status) (roundStart, er
 		return roundStart{}, err
 	}
 
-	// A write gets its metadata before it is sent, so no write after the watermark has been shared.
+	// A write gets its metadata before it is sent, so the writes after the watermark have normally
+	// not been shared. The exception is a write that was newer than the watermark when a round sent
+	// it, because storeMissingMetadata does not advance the watermark over it.
 	s.sharedUpTo = sharingUnknown
 	if state.isWatermarkValid {
 		s.sharedUpTo = state.watermark

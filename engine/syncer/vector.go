@@ -23,9 +23,9 @@ import (
 // To keep the metadata small, long lists of writes are combined into ranges; see span.
 
 // A versionVector records which writes of a key the writer of a version had seen. Unlike a plain
-// version vector, it also lists the most recent ancestors one by one. The list keeps the answer
-// exact when a copy is rolled back and continues under the same writer number, which a plain
-// version vector cannot detect.
+// version vector, it also lists the most recent ancestors one by one. As far back as that list
+// reaches, the answer stays exact when a copy is rolled back and continues under the same writer
+// number, which a plain version vector cannot detect.
 //
 // The version vector decides only whether two writes conflict. It never decides which of them wins.
 type versionVector struct {

@@ -18,7 +18,7 @@ import (
 //
 // If the header, the footer or the top index is damaged, the pages are found by trying every
 // offset. A page lists the offsets of its blocks, which follow each other and end where the page
-// begins. Nothing else in a table looks like that.
+// begins. Other bytes are very unlikely to look like that.
 //
 // The checksums of the pages were in the top index, so the keys and counts in a page may be wrong.
 // Only the contents of a block are certain, because they must match the checksums in the page. A

@@ -275,8 +275,9 @@ func (r *blockFollower) valuesAt(off int, keys *KeyRun) (run followedRun, ok boo
 }
 
 // spansManyValues guards against mistaking a truncated raw run for a truncated DEFLATE stream of n
-// bytes. It reports whether the first n bytes of a raw run would hold so many values that they
-// could not decode as one stream, either by chance or because the user stores compressed values.
+// bytes. It reports whether the first n bytes of a raw run would hold so many values that they are
+// very unlikely to decode as one stream, either by chance or because the user stores compressed
+// values.
 func spansManyValues(keys *KeyRun, n int) bool {
 	const minBytes, minValues = 256, 16
 	values := 0

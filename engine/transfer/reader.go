@@ -149,15 +149,15 @@ type changeCursor struct {
 	hasMore bool // Cur is valid
 }
 
-// maxOptionalBytes is about how much optional sync metadata a transaction keeps in the log. The first
-// sync of a database writes metadata for every key in one transaction, which may be too large for a
-// server. Two kinds of changes are optional:
+// maxOptionalBytes is about how much optional sync metadata a transaction keeps in the log. The
+// first sync of a local database normally writes metadata for every key in one transaction, which
+// may be too large for a server. Two kinds of changes are optional:
 //
 //   - The first metadata of a key. It replaces nothing, so no earlier state needs the change. The
 //     server still gets the entry, as the newest version or as the old value of a later change.
 //   - Metadata that the transaction did not write, but that AddNote has dated to its revision, in
-//     this restore or an earlier one. Leaving that out hides the metadata that it replaces, so a copy
-//     of an earlier state may record a false conflict for the key.
+//     this restore or an earlier one. Leaving that out hides the metadata that it replaces, so a
+//     copy of an earlier state may record a false conflict for the key.
 //
 // No sync reads these changes from the log: a restored database has a new ID, so each peer begins
 // with a full comparison. The limit is not zero, because undo recognizes a sync by its metadata.

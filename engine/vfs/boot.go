@@ -8,9 +8,10 @@ import (
 
 // A BootID identifies a disk together with one boot of the machine. The zero BootID means unknown.
 //
-// Bytes that were written but not synced can be read for as long as the id stays the same. After a
-// restart, or on a copy of the disk, they may be missing. So a file that is never synced can record
-// the id, and a reader that finds the current id in it knows that the file is up to date.
+// Bytes that were written but not synced can normally be read for as long as the id stays the same.
+// After a restart, or on a copy of the disk, they may be missing. So a file that is never synced
+// can record the id, and a reader that finds the current id in it can take the file to be up to
+// date.
 type BootID [16]byte
 
 // BootOf returns the BootID of the disk that holds dir, for the current boot. If dir does not exist

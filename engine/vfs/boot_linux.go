@@ -27,9 +27,10 @@ func currentBoot(info fs.FileInfo) (id BootID) {
 	return id
 }
 
-// diskSequence returns the sequence number that the kernel gave to a disk when the disk was attached.
-// Another disk may later get the same device number, but never the same sequence number. It is 0
-// before Linux 5.15, and for a file system without a disk of its own.
+// diskSequence returns the sequence number that the kernel gave to a disk when the disk was
+// attached. Another disk may later get the same device number, but not the same sequence number
+// within one boot. It is 0 before Linux 5.15, and for a file system with an anonymous device, such
+// as Btrfs.
 func diskSequence(device uint64) uint64 {
 	if unix.Major(device) == 0 {
 		return 0 // an anonymous device, such as tmpfs

@@ -16,7 +16,7 @@ import (
 func clearTemp(fsys FS, temp, path string) error {
 	if _, err := fsys.Stat(path); err != nil {
 		// If path does not exist, there is nothing to destroy. After any other error, the caller's
-		// rename will fail too.
+		// rename will normally fail too.
 		return nil
 	}
 	if err := fsys.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -26,8 +26,8 @@ func (s Zeroing) Open(name string) (File, error) {
 
 type zeroingFile struct{ File }
 
-// PageSize is the number of bytes that one bad sector makes unreadable, because the operating
-// system reads files in pages of this size.
+// PageSize is the number of bytes that one bad sector typically makes unreadable, because most
+// systems read files in pages of this size.
 const PageSize = 4096
 
 func (f zeroingFile) ReadAt(p []byte, off int64) (int, error) {

@@ -22,6 +22,9 @@ const (
 // It returns false if the caller must scan the tables after all: if the query needs values, if the
 // window is large or has no flushed revision, or if the log might not agree with the tables. It
 // also returns false after any error, because the tables may still be readable.
+//
+// Do not call it for an unpacked snapshot. Such a snapshot keeps the copy ID of the database that
+// was saved, so KeysInLog would wrongly trust its records.
 func (b *Base) KeysInLog(ctx context.Context, dir *vfs.Dir, o *table.Query, w Window) (*table.Batch, bool) {
 	last := min(w.UpTo, b.Man.Flushed.Rev)
 	isSmall := last > w.After && last-w.After <= maxLoggedRevs

@@ -42,7 +42,7 @@ func HasParts(value []byte) bool {
 }
 
 // Parts returns the parts in which two values differ. The values must not be equal. The result is
-// empty if they are the same JSON object or array in another layout.
+// normally empty if they are the same JSON object or array in another layout.
 func Parts(before, after []byte) []Part {
 	c := comparison{budget: math.MaxInt}
 	c.compareValues(before, after)

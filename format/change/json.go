@@ -24,8 +24,9 @@ func (JSON) Fields(value []byte) map[string][]byte {
 	return fields
 }
 
-// Same reports whether two values are equal. In JSON, white space, escapes and the order of members
-// do not count. Other values must have the same bytes, and nil equals only nil.
+// Same reports whether two values are equal. In JSON, white space does not count, and normally
+// neither do escapes or the order of members. Other values must have the same bytes, and nil equals
+// only nil.
 func (JSON) Same(a, b []byte) bool {
 	before, after := field.Parse(a), field.Parse(b)
 	if before.Kind == field.Text || after.Kind == field.Text {

@@ -72,8 +72,8 @@ func (v *View) Inline(p Part, used int) (text string, fits bool) {
 	return v.Removed(before) + arrow + v.Added(after), true
 }
 
-// Lines returns the indented lines that show parts. If a changed part does not fit on a line, each of its differences gets a
-// line with a little context.
+// Lines returns the indented lines that show parts. If a changed part does not fit on a line, each
+// of its differences normally gets a line with a little context; see View.
 func (v *View) Lines(parts []Part) []string {
 	const maxAligned = 32 // a longer name does not push the other values aside
 	labels := make([]string, len(parts))

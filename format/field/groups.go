@@ -48,13 +48,15 @@ const maxGroups = 1_000_000
 // ErrGroups means that a field has too many different values for groups.
 var ErrGroups = errors.New("more than a million different values")
 
-// A Detail says how finely numbers and times are grouped.
+// A Detail says how finely numbers and times are grouped. Except with EachValue, times are grouped
+// by period. Numbers are grouped by range if there are too many different ones and they do not look
+// like IDs.
 type Detail uint8
 
 // The levels of detail.
 const (
-	Histogram Detail = iota // few enough rows for one screen
-	Table                   // a row for each ID, and for each number if there are at most maxTableRows
+	Histogram Detail = iota // ranges for more than maxHistogramRows different numbers
+	Table                   // ranges for more than maxTableRows different numbers
 	EachValue               // never ranges or periods
 )
 

@@ -18,7 +18,8 @@ import (
 // maxDepth is how deeply objects and arrays may be nested, as in encoding/json.
 const maxDepth = 10_000
 
-// Parse returns text as a Value without the white space around it. Its kind is Text if it is not JSON.
+// Parse returns JSON text as a Value, without the white space around it. Any other text is returned
+// unchanged, with the kind Text.
 func Parse(text []byte) Value {
 	start := skip(text, 0)
 	r := reader{text: text}

@@ -15,9 +15,10 @@ import (
 //     are, as in $10 and $25, the order as text is usually right.
 //   - areIDs recognizes hashes and similar IDs, which contain digits but need no warning.
 
-// Misorders reports whether text looks like a date, an amount or a version whose order as text is not its real order:
-// 1/10/2014, Mar 5 2026, 08:00 PM, 999,282, $50, 12% or v10.0.0. Texts that begin with a year, or with a two-digit hour of
-// the 24-hour clock, order well as they are.
+// Misorders reports whether text looks like a date, an amount or a version whose order as text is
+// not its real order: 1/10/2014, Mar 5 2026, 08:00 PM, 999,282, $50, 12% or v10.0.0. A date that
+// begins with its year, or a time with a two-digit hour of the 24-hour clock, is assumed to order
+// well.
 func Misorders(text []byte) bool {
 	if startsWithMonth(text) {
 		rest := bytes.TrimLeft(bytes.TrimLeftFunc(text, isLetter), " .-/")

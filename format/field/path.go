@@ -7,18 +7,20 @@ import (
 	"strings"
 )
 
-// This file is the only resolver of paths, for queries and for changes alike.
+// This file resolves paths, for queries and for changes alike.
 //
-// A path is a list of names separated by dots. A name is a member of an object, or an index of an array. A name in double
-// quotes is a JSON string, so it may contain dots: dependencies."socket.io". Existing members are also found without the
-// quotes. If a path can be read in several ways, the first reading that leads to a value wins:
+// A path is a list of names separated by dots. A name is a member of an object, or an index of an
+// array. A name in double quotes is a JSON string, so it may contain dots:
+// dependencies."socket.io". Existing members are also found without the quotes. If a path can be
+// read in several ways, the first reading that leads to a value wins:
 //
 //	in an object  the longest member name as it is written, then shorter names, then the name in quotes
 //	in an array   the element with that index, then the path within every element that is an object
 //
 // If an object has a name twice, the last member counts.
 //
-// Within this package, every name of a path is preceded by its dot, so "" is the end of a path and "." is an empty name.
+// Within this package, every name of a path is preceded by its dot, so "" is the end of a path and
+// "." is an empty name.
 
 // ErrNotJSON means that a value has no fields, because it is neither a JSON object nor an array.
 var ErrNotJSON = errors.New("the value is not a JSON object")

@@ -188,7 +188,9 @@ func (l *Learner) add(parent *fieldNode, name string) *fieldNode {
 	return child
 }
 
-// Each calls f with each field of a value and its number. A nested object is represented by its own fields, if it has any.
+// Each calls f with each field of a value and its number. A nested object is represented by its own
+// fields. It is passed to f itself only if no fields are known for it, from this or an earlier
+// value.
 func (l *Learner) Each(value []byte, f func(number int, v Value)) {
 	value = trimByteOrderMark(value)
 	if !l.read(value) {

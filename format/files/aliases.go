@@ -88,7 +88,7 @@ const (
 // stream: the base file followed by the incremental files, in manifest order.
 func RedisFiles(dir string) (io.ReadCloser, error) { return redisfile.OpenParts(dir) }
 
-// HasRedisFiles reports whether RedisFiles can open a directory.
+// HasRedisFiles reports whether dir has the manifest that RedisFiles needs.
 func HasRedisFiles(dir string) bool { return redisfile.HasParts(dir) }
 
 // IsRedisPart reports whether name is one part of a multi-part append-only file, which would give
@@ -138,12 +138,13 @@ func NewSQLTable(name string, columns []SQLColumn) *SQLTable { return dumps.NewS
 func SQLColumnNames(names []string) []string { return dumps.SQLColumnNames(names) }
 
 // A TableGuard is a writer that sits between a table export and its destination, and checks that
-// import can read the table back. If import would read different cells, the guard writes the table
-// with more quoting. If that does not help either, Misreading describes the problem.
+// import can read the start of the table back. If import would read different cells, the guard
+// writes the table with more quoting. If that does not help either, Misreading describes the
+// problem.
 //
 //	Write(p []byte) (int, error) // takes the next part of the table, which may end anywhere
 //	Close() error                // writes the rest of the table, and leaves the underlying writer open
-//	Misreading() *Misreading     // nil if the table reads back correctly; final after Close
+//	Misreading() *Misreading     // nil if the tested rows read back correctly; final after Close
 type TableGuard = tables.Guard
 
 // A Misreading describes an exported table that import would not read back as it is.

@@ -1,15 +1,16 @@
 // Package files exports records to files and imports them again, in the formats of kvsh and of
 // other programs. It knows nothing about databases or commands.
 //
-// An Exporter writes records and an Importer reads them. Both stream, so their memory use depends
-// on the largest record and not on the size of the file. Only YAML, TOML and JSON with comments are
-// read whole, and so have size limits.
+// An Exporter writes records and an Importer reads them. Both stream, so their memory use normally
+// depends on the largest record and not on the size of the file. YAML, TOML and JSON with comments
+// are read whole, and so have size limits. Importing the output of the log command takes some
+// memory for each key.
 //
 // Every format that can be both exported and imported preserves keys and values byte for byte. An
 // Importer accounts for every row as a record, the header or a skipped row. It rejects ambiguous
 // input with an error that gives the position and suggests how to import the file, and it tests the
-// suggested flags against the input first. Each format is documented beside its encoder or reader,
-// including whether a truncated file is detected.
+// suggested flags on the start of the input first. Each format is documented beside its encoder or
+// reader, including whether a truncated file is detected.
 //
 // This package detects the format (detect.go), calls its reader or writer (import.go, export.go),
 // and tests suggestions (trials.go). The table of all formats is in formats.go. The readers and

@@ -27,7 +27,7 @@ import (
 // metadata.name. It can also be a comma-separated list of fields; see JoinKey. If Number is set,
 // the record number is the key instead. The value is the field named by Value or, by default, a
 // JSON object of all fields except a single key field. If none of these options is set, the fields
-// must be named as in an export: key, value, expires and cf.
+// must normally be named as in an export: key, value, expires and cf.
 //
 //	Separator string // the single byte between fields
 //	Quotes    string // double, backslash, both or none

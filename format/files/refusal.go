@@ -62,10 +62,9 @@ func lacksOnlyKey(e *InputError) bool {
 	return i >= 0 && slices.Equal(e.Suggestions[i].Flags, []string{"--number"})
 }
 
-// testSuggestions replaces the suggestions in a refusal with suggestions that keep every row and
-// field of the recording, followed by those that cannot be tested. It sets refusal.Others to the
-// further problems that the first suggestion solves or, if none works, to the problem that blocks
-// them.
+// testSuggestions replaces the suggestions in a refusal with suggestions that pass a trial on the
+// recording, followed by those that cannot be tested. It sets refusal.Others to the further
+// problems that the first suggestion solves or, if none works, to the problem that blocks them.
 func (m *Importer) testSuggestions(refusal *InputError) {
 	// Record more of the input for the trials, unless it is live. A live input may not deliver more
 	// for hours, and the user must hear of the error now.

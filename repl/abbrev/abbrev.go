@@ -21,9 +21,9 @@ const slack = 10
 // one line of printable text, and may be indented or in quotes.
 //
 // A name that is too wide is divided into segments wherever another name branches off from it, as
-// in a radix tree. The longest segments then lose their middle. That keeps both ends of the name,
-// and the places where it differs from the others. For example, in 50 columns and beside the name
-// https://mirror.example.org/x:
+// in a radix tree. The longest segments then lose their middle. That keeps both ends of the name
+// and, if there is room, the places where it differs from the others. For example, in 50 columns
+// and beside the name https://mirror.example.org/x:
 //
 //	name      https://mirror.example.org/helper-validator-identifier/-/helper-7.25.9.tgz
 //	segments  [-------------------------][---------------------------------------------]

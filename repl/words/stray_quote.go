@@ -13,7 +13,8 @@ import "strings"
 //	list --prefix='a b'     list '--prefix=a b'
 //	set k a'b'c             (nothing)
 
-// maxFixedLineBytes is the length of the longest line that an error repeats or corrects.
+// maxFixedLineBytes is the length of the longest line that the error for a stray quote repeats or
+// corrects.
 const maxFixedLineBytes = 1000
 
 // A strayQuote says where a stray quote is. All fields are byte offsets in the source.

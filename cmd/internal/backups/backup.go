@@ -183,7 +183,7 @@ func (b *Backup) verifyEncrypted(ctx context.Context, keys *Keys) error {
 
 // MayBeNewerThan reports whether b, whose metadata cannot be read, may have been saved after other.
 // It goes by the time in the name of b, or else by the modification time, which copying a file only
-// moves forward.
+// moves forward. The result is false for an encrypted duplicate; see hasPlainOriginal.
 func (b *Backup) MayBeNewerThan(other Backup) bool {
 	if b.hasPlainOriginal() {
 		return false

@@ -22,7 +22,7 @@ import (
 // Place, and doc.go defines the terms copy, clone and instance.
 type Database struct {
 	// Backup describes the database like a snapshot that is saved now, so that the two can be
-	// compared. Created is when the directory was created.
+	// compared. Created is when kvsh created this copy; see manifest.Identity.
 	Backup
 
 	// gaps are the ranges of revisions in which repairs have lost something.
@@ -206,9 +206,10 @@ func (d Database) LostPredecessorIn(dir string) (Backup, bool) {
 	return d.lostPredecessor(all, d.SeriesIn(all))
 }
 
-// lostPredecessor returns the newest backup from this path that has another database ID. That
-// happens when a database is lost, and the next write creates an empty one in its place. own is the
-// result of SeriesIn.
+// lostPredecessor returns the newest backup of a database that d seems to have replaced by
+// accident. Such a backup is from this path, but has another database ID. That happens when a
+// database is lost, and the next write creates an empty one in its place. own is the result of
+// SeriesIn.
 func (d Database) lostPredecessor(all []Backup, own Series) (Backup, bool) {
 	current := d.Backup
 	if !d.isIdentified() && own != nil {

@@ -188,7 +188,8 @@ func ReadHeaderMetadata(path string) (info backup.Info, recipients string, err e
 	return info, d.metadata.recipients, nil
 }
 
-// check returns an error if the metadata does not describe the decrypted snapshot. m may be nil.
+// check returns an error if the metadata and the decrypted snapshot differ in one of the fields of
+// stateArgs. m may be nil.
 func (m *headerMetadata) check(name string, content backup.Info) error {
 	if m == nil || slices.Equal(stateArgs(m.Info), stateArgs(content)) {
 		return nil

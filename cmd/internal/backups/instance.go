@@ -25,11 +25,12 @@ import (
 // timeline ignores the times that can only come from a wrong clock.
 
 // An instance is one database directory at one host and path. A database that is moved, renamed or
-// restored goes from one instance to the next. Two instances that were in use at the same time are
-// concurrent: they hold two databases, however alike they look.
+// restored as a new database goes from one instance to the next. Two instances that were in use at
+// the same time are concurrent: they hold two databases, however alike they look.
 //
-// For example, /srv/app.kv on the host web1 is one instance. After a restore to the same path, the
-// new directory is another instance.
+// For example, /srv/app.kv on the host web1 is one instance. If it is lost and then restored to the
+// same path, the new directory is another instance. After restore --replace, it is normally still
+// the same instance; see manifest.Manifest.Replace.
 type instance struct {
 	copyID   string            // the Source of its snapshots
 	dirID    manifest.Place    // identifies the directory on its disk

@@ -148,7 +148,7 @@ func (d Database) recentlyLostStateOf(b Backup) bool {
 		return mark.First <= b.Rev && b.Rev <= mark.Last
 	})
 
-	// A repair creates a new directory, so d.Created is no earlier than the last repair.
+	// A repair gives the database a new identity, so d.Created is no earlier than the last repair.
 	isRecent := time.Since(d.Created) < waitAfterLoss
 	return (isInGap || isMarked) && isRecent
 }

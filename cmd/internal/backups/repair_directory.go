@@ -22,7 +22,8 @@ import (
 const SkippedFormat = "skipped %s: it is damaged"
 
 // AddDirectory adds the snapshots of a directory to o.AnyOf, from which the repair of database
-// chooses. It unpacks compressed and encrypted snapshots only if the repair may need them.
+// chooses. It keeps an unpacked copy of a compressed or encrypted snapshot only if the repair may
+// need it.
 func (r *RepairSources) AddDirectory(ctx context.Context, database, dir string, keys *Keys, o *repair.Options) (Notices, error) {
 	all, err := List(dir)
 	if err != nil {

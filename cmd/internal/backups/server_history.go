@@ -18,12 +18,12 @@ import (
 // This file saves a snapshot with history of a Server, which is a database on Redis or etcd. The
 // snapshot must look as if it came from a local database. It is made in two phases:
 //
-//  1. Read the server's log of commits into a transfer.Builder, which sorts it.
-//  2. Write the newest version of each key to the snapshot, and then the sorted history.
+//   - First, read the server's log of commits into a transfer.Builder, which sorts it.
+//   - Then write the newest version of each key to the snapshot, followed by the sorted history.
 //
 // Other clients keep working meanwhile. If retention trims the log during the first phase, nothing
-// has been written yet, so that phase starts again. If the command forget erases values from the
-// history at any time, the snapshot fails.
+// has been written yet, so that phase starts again. If the command forget erases values from that
+// history while the server is being read, the snapshot fails.
 //
 // A transfer.Outline gives the bounds of a history: the revision (Base) and timestamp (Stamp) of
 // the state before its first commit, and the values that forget has erased from it (Erasures).

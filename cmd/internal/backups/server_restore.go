@@ -37,8 +37,8 @@ import (
 // writes conflict.
 
 // RestoreToServer verifies the plain snapshot at the path snapshot, and restores it into the empty
-// database at url. Like a restored directory, the database continues the series of the snapshot,
-// and has its settings.
+// database at url. Like a restored directory, the database becomes a new copy of the database in
+// the snapshot. Of the settings, it gets only history.keep, which a refill never shortens.
 //
 // If withHistory is set, the database gets every state in the snapshot, or the error is a
 // transfer.ErrPartialHistory.

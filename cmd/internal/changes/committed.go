@@ -57,7 +57,7 @@ const (
 )
 
 // changeText returns the write e of transaction r as text for people. If e has replaced another
-// value, the text shows the difference as diff does.
+// value, the text normally shows the difference as diff does.
 func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write) string {
 	showsAll := w.showsAllChanges()
 	isCompared := func(value []byte) bool { return showsAll || len(value) <= maxComparedBytes }

@@ -2,6 +2,7 @@
 // and the differences between two states.
 //
 // Most output has two forms: text for people, and rows (as in CSV or JSON lines) for programs.
+// These are the main files:
 //
 //	commits.go, visible.go  read past transactions from a directory or a server
 //	follow*.go              wait for new transactions

@@ -24,6 +24,8 @@ import (
 //     that follow reads the transaction again from the new files. The guard skips the writes that
 //     it has already passed on.
 //   - A server rewrites its log in place and lists the erased values, which the guard leaves out.
+//     An erased value can still get through until the next check, or if the server does not
+//     respond.
 type erasureGuard struct {
 	path string // the path of the database, for errors
 

@@ -41,8 +41,9 @@ func (w *CommitWriter) WarnOfGaps(ctx context.Context, store dbconn.Reader, from
 }
 
 // ReportTrimmed tells the user if the requested span starts with transactions that the history no
-// longer has. It returns an error if the user asked for revisions, and all are gone. A script to
-// replay is expected to start at revision 1.
+// longer has, unless the limit was reached. It returns an error if the user asked for revisions,
+// and all are gone. A script gets a warning even without a span, because a replay is expected to
+// start at revision 1.
 func (w *CommitWriter) ReportTrimmed(ctx context.Context, store dbconn.Reader) error {
 	if w.isAtLimit() {
 		return nil

@@ -29,15 +29,15 @@ import (
 //	commit
 //
 // The database may have changed since, so a comment marks each line that would overwrite a later
-// change. An incomplete transaction gets no commit, so that running the script does not apply half
-// of it.
+// change, as far as the history still shows it. An incomplete transaction gets no commit, so that
+// running the script does not apply half of it.
 
 // redoFile is the suggested name of a script that applies uncommitted writes.
 const redoFile = "redo.kvsh"
 
 // redoAdvice returns, for each file, the command that saves its writes as a script. The oldest file
-// comes first, so that running the scripts in that order leaves the newest values. The result is
-// zero if no write can be read.
+// comes first, so that running the scripts in that order normally leaves the newest values. The
+// result is zero if no write can be read.
 //
 // hasSeveralFiles means that the database has several files with uncommitted bytes, readable or
 // not. Only then does a command have to name its file.

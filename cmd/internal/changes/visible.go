@@ -76,8 +76,9 @@ func EachVisibleCommit(ctx context.Context, s *session.Session, from, to engine.
 }
 
 // LastVisibleRev returns the newest revision between from and to, both inclusive, that is not
-// hidden. If all are hidden, it returns from-1. A revision that cannot be read from the log counts as
-// visible, so the caller meets the error when it reads that revision.
+// hidden. If all are hidden, it returns from-1. A revision that cannot be read from the log counts
+// as visible, so the caller meets the error when it reads that revision. In memory, and on a server
+// that has never been synced, every revision counts as visible.
 func LastVisibleRev(ctx context.Context, s *session.Session, from, to engine.Rev) engine.Rev {
 	hasNoLog := dbpath.IsMemory(s.Path())
 	if from > to || hasNoLog || isUnsyncedServer(ctx, s) {

@@ -52,7 +52,7 @@ type keptRun struct {
 	logs    logPipes
 	lastFed map[int]time.Time
 
-	// rounds counts how often terminateOrphans has chosen processes for SIGTERM.
+	// rounds counts the calls of terminateOrphans after patience has run out.
 	rounds int
 
 	// sparedFilter is noProcess, or the ID of a program such as sed that a timeout has spared at

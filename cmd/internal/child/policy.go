@@ -33,8 +33,9 @@ const (
 // grace is how long processes may take to exit after they have been told to. Tests change it.
 var grace = 10 * time.Second
 
-// leaseGrace replaces grace if a lease is no longer renewed. A store gives up on a lease 10 seconds
-// before it expires, so SIGKILL comes while the lock is still held. Tests raise it.
+// leaseGrace replaces grace if a lease is no longer renewed. A store gives up on a lease 5 to 10
+// seconds before it can expire, so SIGKILL normally comes while the lock is still held. Tests raise
+// it.
 var leaseGrace = 5 * time.Second
 
 const (

@@ -86,7 +86,8 @@ func isAssignment(word string) bool {
 }
 
 // DoubtSwallowedFlags raises a doubt for each flag whose value is a separate word that spells
-// another flag, as in -M $empty --dry-run. It reports whether it has found one.
+// another flag, as in -M $empty --dry-run. It skips a value that is probably intended, as in
+// --suffix -n. It reports whether it has raised a doubt.
 func DoubtSwallowedFlags(s *session.Session, c *cobra.Command) (found bool) {
 	for i, word := range s.Line {
 		if i > 0 && strings.HasPrefix(word, "-") && doubtIfSwallowed(s, c, s.Line[:i], word) {

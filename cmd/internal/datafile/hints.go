@@ -31,7 +31,7 @@ func ImportCommand(ctx context.Context, path string) notice.Command {
 }
 
 // MapImportCommand returns the shell command that imports each field of a JSON object as a key. It
-// returns false if a sample shows that the file is not a single object.
+// returns false unless the file has the name of a JSON file, and a sample reads as a single object.
 func MapImportCommand(ctx context.Context, path string) (_ notice.Command, ok bool) {
 	if files.FormatOfName(path) != files.JSON {
 		return notice.Command{}, false

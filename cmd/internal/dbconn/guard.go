@@ -11,10 +11,10 @@ import (
 	"kvsh/format/secret"
 )
 
-// A secret is an encrypted value (see package secret). Plain text never replaces one unless a
-// command opts out with Unguarded. Update enforces that by giving the command a guardedTx, and the
-// engine checks a bulk load. Only serve has a guard of its own, because its clients do not write
-// through a Conn.
+// A secret is an encrypted value (see package secret). Update and bulk loads refuse to replace one
+// with plain text, unless a command opts out with Unguarded, as undo, restore and sync do. Update
+// gives the command a guardedTx, and the engine checks a bulk load. Undo and ConcurrentUpdate make
+// no such check. serve has a guard of its own, because its clients do not write through a Conn.
 //
 // To check a write, a guardedTx needs the old value of the key. The first of these rules applies:
 //

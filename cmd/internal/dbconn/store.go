@@ -50,8 +50,9 @@ const (
 	ToWrite Access = true  // the database is created if necessary
 )
 
-// OpenStore opens the store that key specifies. If the database does not exist, ToRead returns engine.ErrNoDatabase,
-// whereas ToWrite succeeds and the first commit creates the database.
+// OpenStore opens the store that key specifies. If the database does not exist, ToRead returns
+// engine.ErrNoDatabase, whereas ToWrite succeeds and the first commit creates the database.
+// OpenStore does not connect to a server, so there the error comes from the first read.
 func OpenStore(key OpenKey, want Access, notify func(engine.Notice)) (Store, error) {
 	if dbpath.IsMemory(key.Path) {
 		return local.Memory(local.Options{Author: key.Author}), nil

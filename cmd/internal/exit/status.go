@@ -123,8 +123,8 @@ func EndingSignal(err error) syscall.Signal {
 	return 0
 }
 
-// IsAnswer reports whether err is a negative answer, such as a missing key, rather than a failure. A script continues
-// after a negative answer.
+// IsAnswer reports whether err is a negative answer, such as a missing key, rather than a failure.
+// A script normally continues after a negative answer; see IsPlainAnswer.
 func IsAnswer(err error) bool { return Status(err) == No }
 
 // Outranks reports whether the error of a later step, such as flushing the output, replaces the

@@ -51,8 +51,8 @@ func AffectsOthers(c *cobra.Command, s *session.Session) (found bool) {
 }
 
 // HasOthers reports whether the local database at path has keys outside the given column family. A
-// command that changes every family then refuses --cf. HasOthers returns false if the database
-// cannot be read, so that a damaged database can still be restored.
+// command that changes every family then warns about --cf, or refuses it. HasOthers returns false
+// if the database cannot be read, so that a damaged database can still be restored.
 func HasOthers(ctx context.Context, path, family string) (has bool) {
 	db, err := local.Open(path, local.Options{MustExist: true, ReadOnly: true})
 	if err != nil {

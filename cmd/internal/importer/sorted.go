@@ -45,7 +45,7 @@ type Sorted struct {
 
 // Sort reads all the writes and sorts them. They must come from in.Writes, though their values may
 // have been encrypted since. Writes that do not fit in memory go to temporary files in dir. With
-// Options.Delete, Sort refuses an input that may be incomplete. The caller must close the result.
+// Options.Delete, Sort refuses an input that fails checkComplete. The caller must close the result.
 func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error], dir string) (*Sorted, error) {
 	s := &Sorted{o: in.o, sorter: table.NewSorter(vfs.OS, dir, compareMemory)}
 	s.sorter.Nameless = true
@@ -99,8 +99,9 @@ func (s *Sorted) add(ctx context.Context, writes iter.Seq2[engine.Write, error])
 	return count, err
 }
 
-// checkComplete returns an error if the input shows signs of having lost records, whose keys
-// --delete would then delete. count is the number of records that set a key.
+// checkComplete returns an error if the input is unexpectedly empty, ends in an incomplete row, or
+// has rows that were skipped, because --delete would delete the keys of the missing records. It
+// accepts an API response that has further pages. count is the number of records that set a key.
 func checkComplete(records *files.Importer, count int64) error {
 	if count == 0 && !records.MayBeEmpty {
 		return &exit.Error{Code: exit.BadInput, Msg: "the input has no records, so --delete would delete every key"}

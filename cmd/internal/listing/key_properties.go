@@ -22,7 +22,7 @@ import (
 // A name that means a property is replaced by one of the constants below.
 
 // These names stand for the properties of a key in a list of fields. Each begins with a NUL byte,
-// which no argument of a program can contain, so it is never the name of a field.
+// so that it does not clash with the names that users type.
 const (
 	keySize   = "\x00size"
 	keyExpiry = "\x00expires"

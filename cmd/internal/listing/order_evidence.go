@@ -13,8 +13,9 @@ import (
 )
 
 // --sort orders values such as 1/31/2026, $20 and 16a as text, which may or may not be the order
-// that the user meant. The user gets a notice in both cases, but -q hides it unless the result is
-// probably wrong. This file examines the texts themselves to tell the two cases apart.
+// that the user meant. If the user gets a notice about that (see order_warnings.go), -q hides it
+// unless the result is probably wrong. This file examines the texts themselves to tell whether it
+// is.
 
 // These limits keep the memory of a textEvidence small.
 const (

@@ -46,7 +46,7 @@ var Shells = []string{"sh", "ash", "bash", "busybox", "csh", "dash", "fish", "ks
 //
 //	the parent                                      result
 //	has no stdout itself                            true
-//	is a shell, and its stdout is not /dev/null     true: only >&- explains it
+//	is a shell, and its stdout is not /dev/null     true: >&- is the likely cause
 //	is a shell, and its stdout is /dev/null         false: the file may be inherited
 //	is another program, or is not visible in /proc  false
 func isClosedByParent() bool {

@@ -33,7 +33,8 @@ func (e SignalError) Error() string {
 }
 
 // DieOf ends the process by a signal. The shell that runs it then knows that a signal has ended the
-// command, and ends its script too. DieOf returns if the signal cannot end the process.
+// command, and after Ctrl-C ends its script too. DieOf returns if the signal cannot end the
+// process.
 func DieOf(sig syscall.Signal) {
 	// The kernel drops a signal to process 1 unless it has a handler, and kvsh may be process 1 in
 	// a container.

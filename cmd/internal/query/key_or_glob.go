@@ -16,7 +16,8 @@ import (
 // the two readings select different keys. The warnings depend on the data, so strict mode does not
 // refuse a command because of them (see notice.Notice.IsDoubt).
 
-// warnIfPatternIsKey warns if the pattern is also a key, unless it matches exactly that key.
+// warnIfPatternIsKey warns if the pattern is also a key, unless it matches exactly that key. It
+// skips a pattern with a star that matches its own text, as job:* does.
 func (sel *Selector) warnIfPatternIsKey(ctx context.Context, s *session.Session) {
 	word, escaped := sel.Pattern, glob.Escape(sel.Pattern)
 	if word == escaped {

@@ -103,8 +103,8 @@ func (m *Monitor) warnIfSkippedForTime(j testedJob) {
 	})
 }
 
-// Warn reports mistyped fields and misread times as soon as the jobs show them, each once. It may
-// read the database.
+// Warn reports mistyped fields and the first misread time as soon as the jobs show them, each once.
+// It may read the database.
 func (m *Monitor) Warn(ctx context.Context) {
 	if !m.where.hasTestedValues() {
 		return

@@ -59,8 +59,8 @@ func Run[T any](ctx context.Context, s *session.Session, command string, sel *Se
 	})
 }
 
-// Each runs a job on the entries that tx.Scan(r) yields, on all cores. If tx is from Selector.Filter, the workers also
-// test --where. tx must be from a View or ViewAt of s.
+// Each runs a job on the entries that tx.Scan(r) yields, normally on all cores. If tx is from
+// Selector.Filter, the workers also test --where. tx must be from a View or ViewAt of s.
 func Each[T any](ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range, job Job[T]) error {
 	// An open transaction remembers what it has read, so reading ahead could make its commit fail with a conflict.
 	p := pipeline[T]{job: job, serial: s.DB.InTx()}

@@ -9,7 +9,8 @@ import (
 	"kvsh/format"
 )
 
-// maxWord is the length in bytes up to which a word is never truncated.
+// maxWord is the length in bytes up to which Word never truncates a word. Bare uses it as a width
+// in columns.
 const maxWord = 64
 
 // Word quotes a word for a message, truncating it if it is long. A long path is shortened in its

@@ -67,8 +67,9 @@ func NewEncrypter(ctx context.Context, s *session.Session) (*Encrypter, error) {
 	return e, err
 }
 
-// Encrypt returns value as a secret for a key. If the key already holds that secret, Encrypt returns the stored ciphertext, so
-// that import, diff and sync see no change.
+// Encrypt returns value as a secret for a key. If the key already holds that secret, encrypted to
+// the first identity, Encrypt returns the stored ciphertext, so that import, diff and sync see no
+// change.
 func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byte) ([]byte, error) {
 	// A value that is already a secret, as in an export, is only checked. If it were encrypted
 	// twice, get would print ciphertext.

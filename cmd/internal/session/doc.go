@@ -17,6 +17,8 @@
 //   - dbconn.GuardLoads sets a replace check that refuses to replace a secret with plain text.
 //   - dbconn.Unguarded lets both transactions and bulk loads replace a secret with plain text.
 //   - manifest.WithRestoreOverride lets a write create a database where a restore was interrupted.
+//   - manifest.WithInit marks a new database as created by kvsh init.
+//   - manifest.WithLockWait sets how long a writer waits for the write lock.
 //   - WithoutPreview keeps a dry run from printing its changes.
 //   - syncer.WithEquivalence keeps sync from recording a conflict between values that can stand in
 //     for each other, such as two encryptions of one text.

@@ -104,6 +104,6 @@ func hasVersion(ctx context.Context, store dbconn.Reader, k dbconn.QueuedKey, ma
 	return false
 }
 
-// MentionsSecret reports whether a command line has the flag --secret, and so may contain the plain text of a secret. Such a
-// line is never repeated or stored.
+// MentionsSecret reports whether --secret occurs in a command line, which may then contain the
+// plain text of a secret. Such a line is normally neither repeated nor stored.
 func MentionsSecret(line string) bool { return strings.Contains(line, "--secret") }

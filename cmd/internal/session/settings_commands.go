@@ -25,7 +25,7 @@ import (
 type ShellSetting struct {
 	Name  string
 	About string
-	Words []string // values for tab completion; nil if any value is allowed
+	Words []string // the values that tab completion offers, or nil
 	get   func(*Session) string
 	set   func(s *Session, value string) error // the caller adds the setting's name to errors
 }

@@ -38,7 +38,7 @@ const defaultBashColumns = 80
 // A bashRequest holds the arguments that only the script for bash passes: WORD, TYPE and COLUMNS.
 type bashRequest struct {
 	// replaced is the text that bash replaces with a candidate. That is only the end of the last
-	// word, from the last character of COMP_WORDBREAKS on.
+	// word, normally the part after its last character that is in COMP_WORDBREAKS.
 	replaced string
 
 	// insertsCandidates says that bash inserts the candidates instead of listing them.

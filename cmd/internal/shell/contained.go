@@ -69,7 +69,7 @@ type containmentCheck struct {
 }
 
 // script reports whether all lines of a script are self-contained. depth is the nesting of .read.
-// It returns false for a script with a syntax error, which will not be committed anyway.
+// It returns false for a script that cannot be read or has a syntax error.
 func (c *containmentCheck) script(sc session.Script, depth int) bool {
 	if depth > maxReadDepth || (sc.File && !cmdline.CanReadAgain(sc.Name)) {
 		return false

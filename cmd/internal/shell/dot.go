@@ -177,8 +177,9 @@ const greetingKeys = 100_000
 // GreetingTimeLimit limits how long Greet counts keys, so that a slow server does not delay the prompt. Tests raise it.
 var GreetingTimeLimit = 100 * time.Millisecond
 
-// Greet tells the user how many keys and which column families a database has, or that it does not exist or is damaged. A
-// damaged database becomes read-only until it is repaired or restored.
+// Greet tells the user how many keys and which column families a database has, or that it does not
+// exist or is damaged. It does not check the whole database. If it does notice damage, the session
+// becomes read-only until the database is repaired or restored.
 func Greet(ctx context.Context, s *session.Session) {
 	keys, counted := int64(0), false
 	var families []string
@@ -197,7 +198,7 @@ func Greet(ctx context.Context, s *session.Session) {
 	})
 
 	switch {
-	case err == nil && !counted: // counting took too long, so keys is only a part
+	case err == nil && !counted: // counting has failed or taken too long
 		s.Note(`run "count" for the number of keys, or "tree" for an overview`)
 	case err == nil && keys > greetingKeys:
 		s.Note("more than " + format.HumanPlural(greetingKeys, "key") + `; run "count" for the number, or "tree" for an overview`)

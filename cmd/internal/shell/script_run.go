@@ -26,7 +26,7 @@ import (
 // printed failure is passed up as exit.Reported, which keeps its status but is not printed again.
 type scriptRun struct {
 	// These decide the exit status, in this order.
-	firstError error // The first failure that the scripts went on after.
+	firstError error // The first failure that the scripts went on after; see result.
 	conflict   error // The conflict that a transaction was lost to.
 	answer     error // The latest answer, unless a command has succeeded since.
 
@@ -42,8 +42,9 @@ type scriptRun struct {
 	words []string
 }
 
-// result returns the first error, or else "no" if that was the answer of the last command or a
-// transaction was lost.
+// result returns the first failure. A "no" that strict mode has turned into a failure gives way to
+// a later failure of another kind. Without a failure, result returns "no" if that was the answer of
+// the last command or a transaction was lost.
 func (run *scriptRun) result() error {
 	switch {
 	case run.firstError != nil:
@@ -57,7 +58,8 @@ func (run *scriptRun) result() error {
 }
 
 // script runs one script. It returns only an error that ends all scripts. With --keep-going, that
-// is the end of the context or of the output, a discarded transaction, or a failed open.
+// is a script that cannot be opened, the end of the context or of the output, or an error for which
+// exit.EndsScript holds, such as a discarded transaction.
 func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Script, run *scriptRun) error {
 	name, in, err := openScript(ctx, s, sc)
 	if err != nil {

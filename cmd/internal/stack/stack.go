@@ -1,9 +1,10 @@
-// Package stack enlarges the stack of the main goroutine to 32 KiB, which is enough to initialize all packages and run a simple
-// command. Import it for that effect only.
+// Package stack enlarges the stack of the main goroutine to 32 KiB, which is enough to initialize
+// all packages and run a simple command. Import it for that effect only.
 //
-// To move a stack, the runtime looks up every function on it in tables that are spread over megabytes of the executable. On a
-// deep stack, those page faults take 5% of the time of a get. This package imports nothing, so it is among the first to be
-// initialized, while the stack is still shallow.
+// To move a stack, the runtime looks up every function on it in tables that are spread over
+// megabytes of the executable. On a deep stack, the resulting page faults take a few percent of the
+// time of a get. This package imports nothing, so it is among the first to be initialized, while
+// the stack is still shallow.
 package stack
 
 func init() { grow(false) }

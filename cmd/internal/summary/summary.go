@@ -15,7 +15,8 @@ import (
 
 // A Table prints the result of stats without --by: a row for each field of the values. In an
 // overview of all fields, people see how the values of each field are distributed. Programs, and
-// people who have named the fields, get statistics such as the median instead.
+// people who have named the fields, get statistics such as the median instead. Session.ForPeople
+// decides whether the output is for people, as it is by default on a terminal.
 //
 // An overview has a section for each pattern of keys, such as user:*. Call Begin and AddAll for
 // each section, or Add for each named field, and then Close. Write errors are reported by Close.

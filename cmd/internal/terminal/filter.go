@@ -68,8 +68,8 @@ func (t *Terminal) newPager(ctx context.Context, f Filter) *pager {
 	}
 }
 
-// completed reports whether a command that returned err ran to completion, even if its answer was
-// negative.
+// completed reports whether the output of a command that returned err is complete, even if it is
+// empty. That is so after a success, and after exit.ErrNo, as from a grep without a match.
 func completed(err error) bool { return err == nil || errors.Is(err, exit.ErrNo) }
 
 // isPaging reports whether the results are meant for the user's pager, which may not have started.

@@ -1,5 +1,5 @@
-// Package terminal manages the standard streams of the process: buffered results, questions, the pager and
-// redirections. It works the same whether or not the streams are connected to a terminal.
+// Package terminal manages the standard streams of the process: buffered results, questions, the
+// pager and redirections. The streams need not be connected to a terminal.
 package terminal
 
 import (
@@ -16,7 +16,7 @@ import (
 // A command writes its results to Data, and everything else to Notes. Data is buffered, and
 // normally goes to stdout. For the duration of one command, Through points it at a pager or a piped
 // program, and ToFile at a file. Notes goes to stderr. A write to Notes flushes Data first, so that
-// the two appear in order.
+// the two appear in order. While a pager or a piped program runs, notes wait until it has exited.
 type Terminal struct {
 	Streams
 

@@ -15,8 +15,10 @@ import (
 	"kvsh/engine/ospath"
 )
 
-// An export keeps a copy of the file that it replaces if that file is an original, such as a
-// configuration file, and not an earlier export. This file tells the two apart, and makes the copy.
+// An export keeps a copy of the file that it replaces if that file seems to be an original in a
+// format that export does not write, such as a YAML file, and not an earlier export. This file
+// helps to tell the two apart, and makes the copy. mustKeepOldFile in package importexport has the
+// whole rule.
 
 // exportStart matches the start of an export in the formats below. An export as env, or a CSV table
 // of fields, can begin with any text and is not recognized. The pattern is stricter than the
@@ -31,8 +33,9 @@ const exportStart = `^(` +
 	`$)` // an export without keys, in a compressed file
 
 // HasOtherFormat reports whether name is a regular file that seems to be what its extension
-// promises, in a format that export does not write. It is false for an empty file and for an
-// export. It is true for a file that cannot be opened, because that may be an original.
+// promises, in a format that export does not write. It is false for an empty file and for an export
+// that isExport recognizes. It is true for a file that cannot be opened, because that may be an
+// original.
 //
 // writesTable and keyColumn describe the export that is about to replace the file. They matter for
 // a file with one JSON object on a single line, which may be the user's own or an exported table of

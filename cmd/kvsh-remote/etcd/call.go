@@ -45,7 +45,7 @@ type timeLimits struct {
 }
 
 // call calls a gRPC method of etcd, such as "KV/Txn", and returns the answer. After a failure, it
-// tries the next machine. So the request can arrive several times, and must be idempotent.
+// may try the next machine. So the request can arrive several times, and must be safe to repeat.
 func (c *client) call(ctx context.Context, method string, request message) (message, error) {
 	budget := newTimeBudget(request)
 	var latest tryResult
@@ -108,8 +108,9 @@ func (r tryResult) isFinalRefusal() bool {
 	return isRefusal && r.sent && !refused.isUnclear()
 }
 
-// retryError returns an error that makes Repeat try again. Its class says whether the cluster may
-// be electing a leader (store.ErrSoon), or the machine could not be used (store.ErrAway).
+// retryError returns the error from which Repeat decides whether to try again. Its class says
+// whether the cluster may be electing a leader (store.ErrSoon), or the machine could not be used
+// (store.ErrAway).
 func (r tryResult) retryError(host string) error {
 	class := store.ErrSoon
 	if !r.sent || r.err == errOtherProtocol {

@@ -12,8 +12,9 @@ import (
 )
 
 // A trim removes the history that is older than some period, the retention. A client whose clock is
-// ahead would remove too much, so the server has to confirm the trimLimit: the first revision that
-// stays, and the time by which a key must have been deleted or have expired to be removed.
+// ahead would remove too much, so the server normally has to confirm the trimLimit: the first
+// revision that stays, and the time by which a key must have been deleted or have expired to be
+// removed.
 //
 // etcd's gRPC API does not tell the time, but the Date header of a plain HTTP response does. That
 // fails if etcd serves HTTP at another port (--listen-client-http-urls). Then a lease serves as a
@@ -25,7 +26,7 @@ import (
 //	11:05   900               Revision 500 is over an hour old, so it trims up to there. It
 //	                          records revision 900, and starts the timer again.
 //
-// So with the timer, history is kept for up to twice the retention.
+// So with the timer, history can stay for about twice the retention, even if trims are frequent.
 
 // maxClockLead is how far the client's clock may be ahead of the server's.
 const maxClockLead = time.Minute

@@ -13,7 +13,7 @@ import (
 // etcd stores (keys.go lists all keys):
 //
 //   - The head is the header of the database, with its newest revision and stamp. Every commit and
-//     every step writes it, so a compare-and-swap of the head detects all other writers.
+//     every step writes it, so a compare-and-swap of the head detects other commits and steps.
 //   - stepKey has the ID of the last step that was applied.
 //   - The marker, store.UnfinishedKey, exists from the first step of a restore until the last.
 

@@ -37,8 +37,8 @@ func (l trimLimit) endedByMillis() int64 { return max(l.endedBy.UnixMilli(), 0) 
 // have ended by the time expired, unless they were written after that revision.
 //
 // now is the client's time from which those arguments were derived. Unless it is zero, the server
-// has to confirm it (clock.go), so that a wrong clock destroys no history. Trim may then remove
-// less, or nothing, and still return nil.
+// has to confirm it (clock.go), in case the client's clock is far ahead. Trim may then remove less,
+// or nothing, and still return nil.
 func (b *backend) Trim(ctx context.Context, first engine.Rev, expired, now time.Time) error {
 	limit := trimLimit{first: first, endedBy: expired}
 	if !now.IsZero() {

@@ -34,8 +34,8 @@ const (
 	maxParallelCalls = 16
 	parallelBytes    = 64 << 10
 
-	// A read with store.NeedFirst may leave out the last keys. It returns about partialReadBytes,
-	// but at least minPartialKeys versions.
+	// A read with store.NeedFirst may leave out the last keys. It aims for partialReadBytes, going
+	// by the sizes of earlier versions, but returns at least minPartialKeys versions.
 	partialReadBytes = 4 << 20
 	minPartialKeys   = 2
 )

@@ -104,8 +104,11 @@ func (b *backend) Wait(ctx context.Context, after engine.Rev) error {
 
 // Trim implements store.Backend. It removes the commits before revision first, and the keys that
 // were deleted or have expired by the time expired, unless they were written after that revision.
-// It removes nothing if now, the client's time, is over a minute ahead of the server's. It works in
-// batches, because a script blocks all other clients.
+// It works in batches, because a script blocks all other clients.
+//
+// Trim removes nothing and returns nil if now, the client's time, is over a minute ahead of the
+// server's. It does the same if first is beyond the server's newest revision, as after a loss of
+// commits, or if the server has evicted the set of keys.
 func (b *backend) Trim(ctx context.Context, first engine.Rev, expired, now time.Time) error {
 	for {
 		answer, err := b.run(ctx, "trim", first, max(expired.UnixMilli(), 0), now.UnixMilli())

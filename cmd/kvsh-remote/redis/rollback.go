@@ -9,9 +9,10 @@ import (
 
 // A failover can lose the newest commits, because Redis replicates asynchronously. So can a restart
 // from an older copy of the data. To notice that, the backend remembers b.seen, the newest commit
-// in any answer. With the option acks=N it also remembers b.safe, its own newest commit that N
-// replicas have confirmed. For example, with acks, seen at revision 12 and safe at 10, a new
-// connection may find that the server has these commits up to:
+// that it has made, or has read in the database's header or log. With the option acks=N it also
+// remembers b.safe, its own newest commit that N replicas have confirmed. For example, with acks,
+// seen at revision 12 and safe at 10, a new connection may find that the server has these commits
+// up to:
 //
 //	12   Nothing is lost.
 //	11   store.ErrAgain: seen goes back to 10, and the transaction can start again.

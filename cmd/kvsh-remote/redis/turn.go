@@ -12,8 +12,9 @@ import (
 
 // Commits are optimistic, so a distant client can lose every race against a nearer one. A turn
 // (store.Turn) prevents that. It is a short, exclusive lease on the next commit, during which the
-// other writers wait. A client asks for one along with a commit, and commit.lua grants it if it has
-// to refuse that commit. This file decides when to ask, and waits for the turns of other clients.
+// other writers wait. A client asks for one along with a commit, and commit.lua may grant it if it
+// has to refuse that commit. This file decides when to ask, and waits for the turns of other
+// clients.
 const (
 	// turnField is the field that holds the current turn, in the hash with the database's header.
 	turnField = "turn"
@@ -75,7 +76,7 @@ func (b *backend) turnRequestFor(t *store.Transaction) turnRequest {
 		return noTurn
 	case t.WasOvertaken:
 		// An earlier try was refused because of commits that turned out to be unrelated. The
-		// transaction need not run again, so it will use the turn within two round trips.
+		// transaction need not run again, so it normally uses the turn within two round trips.
 		return turnAtOnce
 	case t.IsLate():
 		// The write has been losing for seconds.

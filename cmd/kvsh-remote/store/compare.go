@@ -42,7 +42,8 @@ type keyToCompare struct {
 
 // Compare implements history.Comparer. It calls visit for each key of the range that may differ,
 // with its entry in other and its entry in t. It returns engine.ErrUnsupported if the caller has to
-// scan both states instead, for example because that is cheaper.
+// scan both states instead, for example because that is cheaper. It may have visited some keys by
+// then.
 func (t *tx) Compare(ctx context.Context, other engine.Tx, r engine.Range, visit func(key string, before, now *engine.Entry) bool) error {
 	from, ok := other.(*tx)
 	isSameFamily := ok && from.store == t.store && from.family == t.family

@@ -13,7 +13,9 @@ import (
 //
 //	the write has been losing for     it asks for a turn
 //	200 ms and at least three tries   if the database has had none for TurnGap (WantsEarlyTurn)
-//	3 s                               regardless of earlier turns (IsLate)
+//	3 s                               even if the database has just had one (IsLate)
+//
+// The Redis backend adds rules of its own (redis/turn.go).
 const (
 	// starvationTime is how long a write may lose to other writers before it asks for a turn.
 	starvationTime = 3 * time.Second

@@ -1,5 +1,5 @@
-// Package store implements engine.Store on a server that sorts keys and can commit several writes at once. A Backend
-// makes the calls to such a server.
+// Package store implements engine.Store on a server that sorts keys and can commit several writes
+// at once. A Backend makes the calls to such a server.
 //
 // The server has the newest version of each key, and a log of all transactions. For each change the
 // log has the new version and the one before it. So a transaction can read one state while others
@@ -48,12 +48,13 @@
 //  5. If the check passes, the server writes the versions, the log entry and the new revision
 //     atomically. With acks=N, the client then waits for the replicas of Redis.
 //  6. After a refusal, the client checks the missed commits itself. If they are unrelated, it
-//     returns to step 3 with the newer revision. After a conflict, the command runs again from
-//     step 1. A transaction that was opened with begin fails instead.
+//     returns to step 3 with the newer revision. After a conflict, the whole command runs again
+//     from step 1. A transaction that was opened with begin fails instead.
 //  7. A client that keeps losing asks for a turn, during which the other writers wait. It asks
-//     after three lost tries and 200 ms if the database has had no turn for a second, and in any
-//     case after three seconds. Without that second, a few far clients would pause the others most
-//     of the time. On Redis, a client also asks after a refusal that turned out to be no conflict.
+//     after three lost tries and 200 ms if the database has had no turn for a second, and otherwise
+//     after three seconds. Without that second, a few far clients would pause the others most of
+//     the time. On Redis, a client also asks after a refusal that turned out to be no conflict, but
+//     does not ask for a while after a turn that it has left unused.
 //  8. The next commit ends the turn. If the client dies, the turn expires.
 //  9. If the answer to step 3 is lost, the client sends the same transaction again. If the first
 //     try has committed, its ID is among the missed commits, so it is not applied twice. If no
@@ -72,9 +73,9 @@
 // etcd returns 60 keys a call, so its calls run in parallel, for about 64 KB at a time.
 //
 // To read keys at an earlier revision, the store follows each version to the log entry with the
-// previous one. All fetched keys go back together (rewind.go). Each read of the log takes four
-// times as much as the last, as long as the unwanted entries between two versions cost less than a
-// round trip (window.go). The store declines an answer that is much larger than expected.
+// previous one. All fetched keys go back together (rewind.go). Each read of the log takes up to
+// four times as much as the last, as long as the unwanted entries between two versions cost less
+// than a round trip (window.go). The store declines an answer that is much larger than expected.
 //
 // The commands log and history take old values, authors and messages from the log entries that were
 // read anyway. log --key reads the whole log, because a write over a damaged version does not lead
@@ -93,8 +94,8 @@
 // the next. If large values follow small ones and a page exceeds 8 MiB, the store drops it and asks
 // for a tenth as many keys.
 //
-// A write of more than 64 KB does not share its connection with reads, so the other clients of
-// the command "kvsh serve", which all use one Store, do not wait behind it.
+// A write of more than 64 KB does not share its connection with reads, so the other clients of the
+// command "kvsh serve", which all use one Store, do not wait behind it.
 //
 // # Backups of a server
 //

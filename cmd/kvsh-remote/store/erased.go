@@ -20,7 +20,7 @@ import (
 // ignore it.
 const erasedSetting = "erased"
 
-// Erasures implements history.Erasures.
+// Erasures returns the list of erasures. The function history.Erasures calls it.
 func (t *tx) Erasures() ([]engine.Erasure, error) {
 	text, err := t.store.backend.Setting(t.ctx, erasedSetting)
 	return manifest.DecodeErasures(text), err

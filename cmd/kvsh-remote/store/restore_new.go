@@ -14,8 +14,8 @@ import (
 
 // A restore into a new database commits no transactions. It writes the versions and the log as they
 // are, in a chain of Steps. From the first step on, the head has its final revision and stamp, and
-// says that the whole log is trimmed. So a client that waits for the restore never sees a revision
-// that disappears again.
+// until the last step it says that the whole log is trimmed. So a client that waits for the restore
+// sees no revision that disappears again, provided that the restore succeeds.
 
 // revisionBump is how far above the backup a database without its history continues, as with etcd's
 // --bump-revision. Clients may remember revisions that were committed after the backup, and these

@@ -161,7 +161,7 @@ func (m *tombstoneMerger) emit(e engine.Entry) {
 // only the fields Reverse, Limit, KeysOnly and Match of options.
 //
 // The part of the span that walk has traversed counts as read, so another commit to it is a
-// conflict.
+// conflict, unless options.Match rejects the key.
 func (t *tx) walk(span Span, options *engine.Range, visit func(*engine.Entry) bool) error {
 	if err := t.usable(); err != nil {
 		return err

@@ -44,8 +44,8 @@ var errDeadline = errors.New("the digest is out of time")
 // begins with the progress that is stored in the manifest of tables. unflushed, if not nil, returns
 // a source with the versions that are only in the log so far.
 //
-// If Advance cannot read what it needs, it returns the newest complete digest that it has. That
-// digest is still true of its own revision.
+// If Advance cannot read what it needs, or the stored digest is too far behind (see maxCatchUp), it
+// returns the newest complete digest that it has. That digest is still true of its own revision.
 func Advance(
 	ctx context.Context, tables *view.Base, target engine.Rev, unflushed func(table.Query) table.Source, deadline time.Time,
 ) Progress {

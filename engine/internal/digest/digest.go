@@ -9,8 +9,8 @@
 //
 //   - A commit, a read or a merge of tables leaves the digest alone.
 //   - A flush adds each key's new version and subtracts its old one, see [Advance]. It reads only
-//     keys, and spends at most 50 ms for every 1,024 versions. It stores unfinished work as
-//     digest.next, and each later commit continues that work for 50 ms.
+//     keys, and normally spends at most 50 ms for every 1,024 versions. It stores unfinished work
+//     as digest.next, and later commits continue that work for 50 ms each.
 //   - The commands restore, receive, forget, repair and compact compute the digest from all keys.
 //   - A flush that meets damage, or a flush by an older release, leaves the digest at its revision.
 //     The next flush catches up, unless that means reading more than 1,048,576 flushed versions.

@@ -46,7 +46,7 @@ type job[T any] struct {
 }
 
 // New returns an empty pipeline. If isWorthGoroutine is false, or there is only one processor, Add
-// runs each job itself, and the pipeline is full with one job.
+// runs each job itself, and the pipeline is full with one job. If such a job panics, so does Add.
 func New[T any](isWorthGoroutine bool) Pipeline[T] {
 	return Pipeline[T]{
 		isParallel: isWorthGoroutine && runtime.GOMAXPROCS(0) > 1,

@@ -1,11 +1,11 @@
 // Package crashfs tests programs for crashes. Its file system, [FS], is in memory and records every
 // call that changes it. A test runs the program on an FS from [Mount]. For any moment of that run,
-// [History.States] computes the disks that a crash may leave, and a [Model] says what the crash may
+// [History.States] computes disks that a crash may leave, and a [Model] says what the crash may
 // lose. The test then mounts each of those disks, and checks that the program recovers.
 //
-// An FS is a vfs.FS. For a library that calls package os itself, this package also has the
-// functions of packages os and io/ioutil, which find the FS by its path. So such a library runs on
-// an FS after two of its import lines are changed.
+// An FS is a vfs.FS. For tidwall/wal, a library that calls package os itself, this package also has
+// some functions of packages os and io/ioutil, which find the FS by its path. So that library runs
+// on an FS after two of its import lines are changed.
 //
 // Other programs should not use this package.
 package crashfs

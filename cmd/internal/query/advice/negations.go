@@ -18,7 +18,8 @@ import (
 // condition is valid, and a script written for an earlier release may rely on it.
 
 // OtherCase returns a problem for each negation that has selected a value only because of its
-// letter case, as status!=Open selects "open".
+// letter case, as status!=Open selects "open". It covers != and "not in" with a short list, and
+// skips operands in double quotes.
 func OtherCase(tree *syntax.Tree, observed *eval.Observations) (all []Problem) {
 	for i, test := range tree.Tests {
 		if value := observed.Tests[i].OtherCase; value != "" {
@@ -31,8 +32,8 @@ func OtherCase(tree *syntax.Tree, observed *eval.Observations) (all []Problem) {
 	return all
 }
 
-// AlwaysTrue returns a problem for each "or" that joins two negations of which every value passes
-// at least one, as in "status!=open or status!=paid".
+// AlwaysTrue looks for an "or" of two negations of which every value passes at least one, as in
+// "status!=open or status!=paid". It returns a problem for each that it finds.
 func AlwaysTrue(tree *syntax.Tree, observed *eval.Observations) []Problem {
 	return alwaysTrue(&tree.Formula, observed)
 }

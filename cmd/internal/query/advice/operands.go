@@ -27,8 +27,9 @@ import (
 // term may mean (see syntax/readings.go), and the scan has observed which of these readings fit the
 // data.
 
-// operandProblems returns a problem for each term that no value equals, if misreading can explain
-// it. A term that equals some value is taken to be meant as it is written.
+// operandProblems returns a problem for each term that has not matched a value, if misreading can
+// explain it. A term that has matched (see eval.TermObservations) is taken to be meant as it is
+// written.
 func operandProblems(test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
 	// After =, a term that no value equals selects nothing. After any other operator it may
 	// select keys by mistake, so del, edit and work must refuse.
@@ -224,9 +225,10 @@ func callsFunctionOfField(test *syntax.Test, seen *eval.TestObservations, term *
 	return term.Text == test.Expression && (seen.ExpressionFieldSeen || slices.ContainsFunc(test.ExpressionNames, isTestedField))
 }
 
-// SQLDifferences returns a problem wherever one of two documented rules of kvsh has selected other
-// keys than SQL would: an operand in single quotes can be a glob, and an empty field satisfies a
-// negation.
+// SQLDifferences returns problems for two documented rules of kvsh that can select other keys than
+// SQL would: an operand in single quotes can be a glob, and an empty field satisfies a negation. It
+// reports only the cases that suggest that the user has SQL in mind, such as age<>30 but not a lone
+// age!=30.
 func SQLDifferences(tree *syntax.Tree, observed *eval.Observations) (all []Problem) {
 	for i, test := range tree.Tests {
 		seen := &observed.Tests[i]

@@ -163,7 +163,8 @@ func (m *Machine) mayBeTrue(test *syntax.Test) bool {
 	return m.isTrue(test)
 }
 
-// LooksLikeDate tells a date in any format from a placeholder such as "never".
+// LooksLikeDate tells a date or a time of day in a common format from a placeholder such as
+// "never".
 func LooksLikeDate(text []byte) bool {
 	// This check often saves the time to compile the expressions.
 	if !bytes.ContainsAny(text, "0123456789") {
@@ -175,8 +176,8 @@ func LooksLikeDate(text []byte) bool {
 // yearOrClock matches a year such as 2026, or a time of day such as 8:00 or 8 pm.
 var yearOrClock = search.Lazy(`\b(19|20)\d\d\b|\b\d\d?(:\d\d|\s?[ap]m\b)`)
 
-// UnsortableTime matches a date or time that does not begin with its largest unit, or that uses am
-// and pm. Such texts are out of order even if they all have the same width.
+// UnsortableTime matches common forms of dates and times that do not begin with their largest unit,
+// or that use am and pm. Such texts are out of order even if they all have the same width.
 var UnsortableTime = search.Lazy(strings.Join([]string{
 	`^\d\d?/\d\d?/\d\d`,                // 01/31/26
 	`^\d\d?[.-]\d\d?[.-](19|20)\d\d\b`, // 31.01.2026

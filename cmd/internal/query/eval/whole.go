@@ -67,8 +67,8 @@ func (seen *WholeObservations) merge(later WholeObservations) {
 
 // A wholeObserver is the part of a Machine that tests objects as text.
 type wholeObserver struct {
-	// testID is the first test of "value". All such tests have the same field, so one is enough to
-	// tell whether an entry has it.
+	// testID is the first test that applies = or like to "value" without a negation. All such tests
+	// have the same field, so one is enough to tell whether an entry has it.
 	testID int
 
 	// scratch runs the second test, so that its matches stay out of the real observations.

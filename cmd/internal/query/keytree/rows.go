@@ -41,8 +41,8 @@ type TreeRow struct {
 // maxShownSiblings is the number of named children of one kind that are shown for a namespace.
 const maxShownSiblings = 50
 
-// Rows returns the namespaces as they are shown, the largest first. It changes the tree, by folding
-// the names that are too many to show.
+// Rows returns the namespaces as they are shown: each before its children, and the largest sibling
+// first. It changes the tree, by folding the names that are too many to show.
 func (t *Tree) Rows() []TreeRow {
 	t.foldForDisplay(t.Root)
 	return t.appendRows(nil, t.Root, t.Root.Name, 1)

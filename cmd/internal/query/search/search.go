@@ -33,8 +33,8 @@ func NewSearch(ctx context.Context, re *regexp.Regexp) *Search {
 		tree = tree.Simplify()
 		if program, err := syntax.Compile(tree); err == nil {
 			s.size = len(program.Inst)
-			// An expression that is anchored at the start of the text fails quickly without a
-			// prefilter.
+			// An expression that is anchored at the start of the text usually fails quickly without
+			// a prefilter.
 			if program.StartCond()&syntax.EmptyBeginText == 0 {
 				s.filter = newPrefilter(tree)
 			}

@@ -66,7 +66,8 @@ var errJobTimeout = fmt.Errorf("job: %w", context.DeadlineExceeded)
 //	commit  records the result and releases the lock; see result.go
 //
 // A stray is a process of an earlier try that may still be running, such as a daemon. On a local
-// database it has inherited the lock file, and so keeps the job from running twice at once.
+// database it has normally inherited the lock file, and so keeps the job from running twice at
+// once.
 type claim struct {
 	job
 
@@ -92,7 +93,7 @@ type keyState struct {
 	readRev engine.Rev
 
 	// isGone says that the key was not found. If another worker has moved it to the failed jobs,
-	// failedAt is the revision of that commit.
+	// failedAt is the revision of that commit. With Follow, failedAt is always 0.
 	isGone   bool
 	failedAt engine.Rev
 }
@@ -345,7 +346,8 @@ func (w *Worker) scheduleRetry(c *claim) {
 	}()
 }
 
-// retry starts the next try of a job after its delay.
+// retry starts the next try of a job after its delay, or else returns the job to the queue,
+// unlocked.
 func (w *Worker) retry(ctx context.Context, c *claim) error {
 	// The next try must not overlap with a stray. On a local database, strays hold the inherited
 	// lock until they end, so releasing the lock and taking it again waits for them.

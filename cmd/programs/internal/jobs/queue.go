@@ -60,9 +60,9 @@ func compareJobs(a, b job) int {
 	return strings.Compare(a.key, b.key)
 }
 
-// A Queue is one worker's list of the selected keys, oldest first. It is read once, so taking a job
-// costs the same however many are waiting. It may therefore be stale: the worker reads each key
-// again before it runs the job.
+// A Queue is one worker's list of the selected keys, oldest first. It is normally read only once,
+// so taking a job costs the same however many are waiting. It may therefore be stale: the worker
+// reads each key again before it runs the job.
 //
 // A queued job is in one of three lists:
 //

@@ -140,8 +140,8 @@ func moveInSteps(record func(moveStep) (receipt, error)) (receipt, error) {
 	return deleted, err
 }
 
-// record commits one step of a result under recordCtx. It repeats the transaction after a temporary
-// error, unless ctx has ended.
+// record commits one step of a result under recordCtx. After a temporary error it repeats the
+// transaction for as long as Worker.Wait allows, unless ctx has ended.
 func (w *Worker) record(ctx, recordCtx context.Context, c *claim, step moveStep) (receipt, error) {
 	var rec receipt
 	write := func(tx engine.Tx) (err error) {

@@ -126,7 +126,8 @@ func (w *Worker) giveUpAll(claims []*claim) {
 	}
 }
 
-// isToldToStop reports whether a signal has arrived since the worker last looked at its events.
+// isToldToStop reports whether the worker must start no more jobs, even if its loop has yet to see
+// the signal that says so.
 func (w *Worker) isToldToStop() bool { return w.hasPendingSignal() || w.accepting.Err() != nil }
 
 // lockOldest offers the oldest jobs to the server, which locks the first ones that are free. It

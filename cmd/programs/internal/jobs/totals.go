@@ -49,12 +49,14 @@ func (w *Worker) countGone(c *claim) {
 	w.totals.firstFailure = cmp.Or(w.totals.firstFailure, failure{key: c.key, rev: c.seen.failedAt})
 }
 
-// Finished returns the number of jobs that have left the queue, by whatever means.
+// Finished returns the number of jobs that are done, have failed, or had left the queue when their
+// turn came. With Follow, it counts only the jobs of this worker.
 func (w *Worker) Finished() int64 {
 	return w.totals.done + w.totals.failed + w.totals.failedElsewhere + w.totals.gone
 }
 
-// Failed returns the number of jobs whose last try has failed, in this worker or another.
+// Failed returns the number of jobs whose last try has failed, in this worker or, without Follow,
+// in another.
 func (w *Worker) Failed() int64 { return w.totals.failed + w.totals.failedElsewhere }
 
 // FirstFailure returns a text like `"job:a" failed: exit status 1` for the first job that Failed

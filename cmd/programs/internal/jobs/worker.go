@@ -113,8 +113,8 @@ const rescanDelay = 200 * time.Millisecond
 // Watches reports whether the worker runs the jobs that are written after its start.
 func (w *Worker) Watches() bool { return w.Follow || w.Drain }
 
-// Run runs the jobs of a queue that has been loaded. It returns when the queue is empty or the
-// worker has to stop, and no program is running any more.
+// Run runs the jobs of a queue that has been loaded. It returns when the worker has to stop or,
+// without Follow, when the queue is empty. No program is running any more by then.
 func (w *Worker) Run(ctx context.Context, q *Queue) error {
 	w.queue = q
 	began := time.Now()

@@ -33,7 +33,8 @@ type Dialer struct {
 // for. As after any deadline, the program then gets SIGTERM, and SIGKILL if it does not exit.
 var errGivenUp = context.DeadlineExceeded
 
-// closeGrace is how long a program has to exit by itself after its input has ended. Tests raise it.
+// closeGrace is how long kvsh normally waits for a program to exit by itself before it terminates
+// the program; see dial and closeAndWait. Tests raise it.
 var closeGrace = 5 * time.Second
 
 // silenceLimit is how long a connection may be silent before it is considered dead.

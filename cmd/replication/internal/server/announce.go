@@ -2,8 +2,8 @@ package server
 
 import "kvsh/cmd/internal/prefetch"
 
-// announceKeys tells the store which keys a command with several keys is about to read. A store on
-// Redis or etcd then fetches them in one round trip. For other stores and commands, it does
+// announceKeys tells the store which keys a command such as MGET is about to read. A store on Redis
+// or etcd then fetches them in batches, and not one by one. For other stores and commands, it does
 // nothing.
 func (c *conn) announceKeys(r *request) {
 	step := 1 // the distance between keys among the arguments

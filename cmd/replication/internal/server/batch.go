@@ -34,9 +34,9 @@ type batch struct {
 }
 
 // run runs a prefix of commands in one transaction, and returns its length. The caller sends the
-// answers, and calls run again with the rest. The prefix ends early if the answers become long, if
-// the transaction is too large for the store, or if the store fails a command. A MULTI stays
-// atomic, because its EXEC is one command.
+// answers, and calls run again with the rest. The prefix can end early, for example if the answers
+// become long, if the transaction is too large for the store, or if the store fails a command. A
+// MULTI stays atomic, because its EXEC is one command.
 func (c *conn) run(commands []request) int {
 	defer c.countAndReleaseSlot()
 	for {

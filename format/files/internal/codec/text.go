@@ -56,7 +56,7 @@ var (
 
 // HasWindowsPath reports whether a record, before its escapes are decoded, seems to contain a
 // Windows path. isEscapedListing is true if the input looks like the output of list -v, and has
-// backslashes that can only be escapes. Drive paths are then ignored.
+// backslashes that count as proof of escapes. Drive paths are then ignored.
 func HasWindowsPath(text []byte, isEscapedListing bool) bool {
 	// The regular expressions are too slow to run on every record. They cannot match without one of
 	// these strings.

@@ -28,8 +28,9 @@ import (
 // (default), because db_load requires either all databases or none to be named. Expiry times are
 // not exported.
 //
-// The reader also accepts format=print, in which printable bytes are literal and other bytes are
-// written as \HH. Truncation is detected unless it falls between two databases.
+// The reader also accepts format=print, in which a backslash is doubled, other printable bytes are
+// literal, and the rest are written as \HH. Truncation is detected unless it falls between two
+// databases.
 
 const (
 	dumpVersion   = "VERSION=3"

@@ -16,14 +16,15 @@ import (
 // tell it from the empty output of a program that has failed.
 const EmptyPatch = "# kvsh: no changes\n"
 
-// ReadScript reads a script of set and del commands, which kvsh can also run directly. An export has one command per line:
+// ReadScript reads a script of set and del commands, which kvsh can also run directly. An export
+// has one command per line:
 //
 //	set "a" "1"
 //	set --cf pictures --expires-at 2026-12-01T00:00:00.000Z "b" "\xff"
 //	del --cf pictures "d"
 //
-// The reader accepts these commands and flags in any syntax that is valid in a script. Truncation between two commands
-// cannot be detected.
+// The reader accepts any quoting that is valid in a script, but only these flags, and only before
+// the key. Truncation between two commands cannot be detected.
 func ReadScript(j *codec.Job) error {
 	// The script parser takes over the whole input. So j.In no longer tracks the position, and must
 	// be given the line and column that its errors report.

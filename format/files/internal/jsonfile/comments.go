@@ -17,9 +17,9 @@ import (
 // and must be strict JSON.
 const maxCommentedSize = 2 << 20
 
-// readWithComments is like read, but accepts comments and trailing commas. To remove them, it loads
-// the whole file into the window, the buffered part of the input. If it cannot remove them, it
-// leaves the reason in m.whyStrict for a later syntax error.
+// readWithComments is like read, but normally accepts comments and trailing commas. To remove them,
+// it loads the whole file into the window, the buffered part of the input. If the file is too large
+// or has an unterminated comment, it leaves the reason in m.whyStrict for a later syntax error.
 func (m *jsonReader) readWithComments() error {
 	// If the first value is strict JSON and more input may follow, stream the input as strict JSON.
 	// A series of values may come from a slow pipe, so do not wait for all of it.

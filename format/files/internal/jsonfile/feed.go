@@ -48,8 +48,8 @@ func (m *jsonReader) describesCollection(f member) bool {
 }
 
 // deniesEmptiness reports whether the metadata of a collection reports a failure, has a status
-// other than 200, or suggests that records exist. Unlike areHarmless, it tolerates unknown members.
-// depth is the nesting level within the metadata, starting at 0.
+// other than 200 or success, or suggests that records exist. Unlike areHarmless, it tolerates
+// unknown members. depth is the nesting level within the metadata, starting at 0.
 func (m *jsonReader) deniesEmptiness(metadata []byte, depth int) bool {
 	return slices.ContainsFunc(m.membersOf(metadata), func(f member) bool {
 		switch meaningOf(f).role {

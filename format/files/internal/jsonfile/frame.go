@@ -147,8 +147,8 @@ func (c *checksum) matches(quoted string) bool {
 }
 
 // asExported returns the current object, whose text is line, in the form that export writes, so
-// that the checksum still matches after a program such as jq has changed the escapes or white
-// space.
+// that the checksum normally still matches after a program such as jq has changed the escapes or
+// white space.
 func (m *jsonReader) asExported(line []byte) ([]byte, error) {
 	if isPlainExportLine(line) {
 		return line, nil

@@ -17,7 +17,8 @@ import (
 // input buffer, so they are valid only until more input is read.
 //
 // Parsing is stricter than encoding/json, which would silently change the user's data. It refuses
-// duplicate names and invalid UTF-8, and unquote refuses unpaired surrogates.
+// invalid UTF-8 and two members with the same name, and unquote refuses unpaired surrogates. The
+// names inside a member's value are not checked.
 
 // A member is one name and value of a JSON object. The value is raw JSON text.
 type member struct {

@@ -109,7 +109,7 @@ func (m *jsonReader) emitRecord(keyFields []string, isOnly bool) error {
 }
 
 // encodeObject returns the current object as compact JSON, which is valid until the next call. It
-// leaves out a single key field, but keeps the fields of a compound key.
+// leaves out a single key field, but keeps a nested key field and the fields of a compound key.
 func (m *jsonReader) encodeObject(keyFields []string) []byte {
 	m.text = append(m.text[:0], '{')
 	for i, f := range m.members {
@@ -223,8 +223,8 @@ func nestedField(object []byte, path string) []byte {
 	return field.GetOne(object, path).Raw
 }
 
-// unwrapMongo returns the value inside a MongoDB Extended JSON wrapper such as {"$oid":"5f…"}. It
-// returns any other value unchanged.
+// unwrapMongo returns the value inside a MongoDB Extended JSON wrapper for an ID or an integer,
+// such as {"$oid":"5f…"}. It returns any other value unchanged.
 func unwrapMongo(value []byte) []byte {
 	if !bytes.HasPrefix(value, []byte{'{'}) {
 		return value

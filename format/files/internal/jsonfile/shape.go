@@ -110,7 +110,8 @@ func (m *jsonReader) emitEtcdResponse() error {
 }
 
 // convertToExport rewrites the current object, a record from another program, so that it looks like
-// a kvsh export. Members that mean something to the user stay, so that they are reported as dropped.
+// a kvsh export. Members that mean something to the user stay, so that they are used as the expiry
+// or reported as dropped.
 func (m *jsonReader) convertToExport(from jsonShape) {
 	// Another program could use the same fields as Consul or etcd, so decoding them is reported as
 	// a guess. An etcd record inside an etcd response leaves no doubt.

@@ -53,8 +53,8 @@ type meaning struct {
 // meanings is searched in order, and the first match wins. So next_update is neutral, although it
 // begins with "next".
 //
-// The table is complete. Do not extend it: every name means something else in some API, so each
-// addition refuses or warns about a feed that works today.
+// Do not extend the table: a name may mean something else in another API, so an addition can refuse
+// or warn about a feed that works today.
 var meanings = []meaning{
 	{role: failureRole, isDiagnostic: true, objectCounts: true, pattern: codec.LazyRegexp(`error`)},
 	{role: failureRole, isDiagnostic: true, pattern: codec.LazyRegexp(`exception|failure`)},

@@ -8,8 +8,8 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// This file reads INI files as Python's configparser does. Other programs disagree about some
-// lines, so the reader also counts those lines and tells the user how it has read them.
+// This file reads INI files mostly as Python's configparser does. Other programs disagree about
+// some lines, so the reader also counts those lines and tells the user how it has read them.
 //
 // A codec.Job is one import. Its In is the input, Out takes the records, and Report collects the
 // assumptions for the user.
@@ -211,8 +211,8 @@ func (r *iniReader) reportAssumptions() {
 }
 
 // mayContinueAfterBackslash reports whether a line may be meant to continue the line above it, as
-// it would for systemd and Git. A Windows directory also ends in a backslash, so it raises no doubt
-// if a new entry plainly follows.
+// it would for systemd and Git. A Windows directory also ends in a backslash, so the result is
+// false after such a value if the line is plainly a new entry.
 func (r *iniReader) mayContinueAfterBackslash(text []byte) bool {
 	if !r.endsInBackslash || r.blankLinesSince > 0 {
 		return false

@@ -22,7 +22,8 @@ const propertyBlanks = " \t\f"
 //	fruits apple, \
 //	       pear
 //
-// A setting that is not UTF-8 is read as ISO 8859-1, the original encoding of the format.
+// By default, a setting that is not UTF-8 is read as ISO 8859-1, the original encoding of the
+// format.
 func ReadProperties(j *codec.Job) error {
 	var setting []byte // the current setting, with its continuation lines joined
 	// latin1 counts the settings that were decoded from ISO 8859-1. windowsPathLine is the first

@@ -15,7 +15,8 @@ import (
 
 // Once the header is known, each column gets a role: key, value, metadata or extra. If the options
 // select fields (--key, --value or --number), they name the key and value columns. Otherwise the
-// columns must be named as in a kvsh export. For the header name,key,value,ttl:
+// columns must be named as in a kvsh export, although a table of two columns may be taken for keys
+// and values. For the header name,key,value,ttl:
 //
 //	options                   key   value                    metadata  dropped
 //	none                      key   value                    ttl       name

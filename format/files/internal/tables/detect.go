@@ -14,9 +14,9 @@ import (
 // window is the buffered start of the input. None of the functions consumes any of it.
 
 // LooksLikeListing reports whether the window is exactly what list -v could print: lines of an
-// escaped key, a tab and an escaped value, in ascending order of the keys. Such an input has no
-// header, whatever its keys and values look like. The result is false if the options contradict
-// that reading.
+// escaped key, a tab and an escaped value, in ascending order of the keys. A Reader then guesses no
+// header, but may still take a first row such as key<tab>value for a header. The result is false if
+// the options contradict that reading.
 func LooksLikeListing(j *codec.Job) bool {
 	if j.Opt.SelectsFields() || (j.Opt.Header != "" && j.Opt.Header != "no") || (j.Opt.Separator != "" && j.Opt.Separator != "\t") {
 		return false

@@ -10,15 +10,15 @@ import (
 )
 
 // If no row of a table names the required columns, the reader guesses. The candidate for the header
-// is the first row with more than half as many filled cells as the fullest row, and the rows above
-// it are titles:
+// is normally the first row with more than half as many filled cells as the fullest row, and the
+// rows above it are titles:
 //
 //	Sales in 2026   1 of 3 cells: a title
 //	id,name,price   3 of 3 cells: the candidate
 //	1,tea,2
 //
 // judgeRow, in shape.go, then compares the candidate with the rows below it. If the candidate looks
-// like a record, the table has neither a header nor titles.
+// like a record, the table is normally taken to have neither a header nor titles.
 
 // A candidate is the leading row that is most likely to be the header.
 type candidate struct {
@@ -35,9 +35,10 @@ type possibleHeader struct {
 	lineBelowTitle int64    // its line number if other rows precede it, and otherwise noLine
 }
 
-// guessHeader handles a table in which the search has found no header. The guess is applied only
-// where it cannot lose data: with --number, or when the table is two columns of records. Otherwise
-// it only orders the suggestions in the error.
+// guessHeader handles a table in which the search has found no header. The guess is applied in two
+// cases: with --number if the candidate looks like a header, and when the table is two columns of
+// records. Otherwise it only shapes the suggestions in the error. With --number, a wrong guess
+// turns a record into the column names.
 func (t *Reader) guessHeader(search *headerSearch) error {
 	c := t.findCandidate(search)
 	mayBePairs := search.maxWidth <= 2 && !t.Opt.SelectsFields()

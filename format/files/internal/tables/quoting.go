@@ -40,7 +40,7 @@ const (
 type quotingState struct {
 	phase            quotingPhase
 	isGuess          bool // nothing proves the style, and it matters for some fields
-	isEscapedListing bool // the input is a listing whose escapes can mean nothing else
+	isEscapedListing bool // the input is a listing in which a field proves the escapes
 }
 
 // A quotingChoice is the result of detecting the quoting style.
@@ -293,7 +293,7 @@ func (t *Reader) ambiguousQuotingError(plausible []dialect) error {
 }
 
 // mayBeTSV reports whether a table of one column, which has no separator to go by, may be TSV. If
-// no file name or option says so, the table must have a backslash that can only be an escape.
+// no file name or option says so, the table must have a backslash that counts as proof of escapes.
 // Otherwise a list of names such as CORP\tom is more likely.
 func (t *Reader) mayBeTSV() bool {
 	if t.Opt.Separator != "" {
@@ -329,8 +329,8 @@ func (t *Reader) looksForeign() bool {
 	return hasQuotedField || codec.DrivePath().Match(t.sampleText())
 }
 
-// hasQuotedHeader reports whether the window starts with a header in quotes, which means that all
-// fields are quoted.
+// hasQuotedHeader reports whether the window starts with a header in quotes, which suggests that
+// quotes enclose fields in the other rows too.
 func (t *Reader) hasQuotedHeader() bool {
 	isPastHeader := t.cols.areKnown()
 	if isPastHeader {

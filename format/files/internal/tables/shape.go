@@ -26,7 +26,7 @@ type shape string
 const (
 	emptyShape shape = ""
 
-	// numberShape is the shape of any decimal number other than a year.
+	// numberShape is the shape of a number that parseDecimal accepts, other than a year.
 	numberShape shape = "0"
 
 	// yearShape is the shape of the numbers 1800 to 2199. A year may be a column name, unlike other
@@ -199,8 +199,8 @@ func (s shape) isWords() bool { return strings.Trim(string(s), "a_ ") == "" }
 // isNumber reports whether a cell is a number other than a year.
 func isNumber(cell string) bool { return shapeOf([]byte(cell)) == numberShape }
 
-// parseDecimal parses a decimal number that uses either a point or a comma as its decimal
-// separator.
+// parseDecimal parses a decimal number of up to 18 bytes that uses either a point or a comma as its
+// decimal separator.
 func parseDecimal(text []byte) (n float64, ok bool) {
 	// More digits than this could overflow an int64.
 	const maxDigits = 18
