@@ -65,9 +65,11 @@ func (e *edit) editByHand(ctx context.Context, entries []edits.Entry) error {
 	}
 
 	// The write has succeeded. Point out a value that it has left as invalid JSON.
-	wasJSON := e.isSingleValue() && format.IsJSON(old)
-	if wasJSON && !json.Valid(entries[0].Value) {
-		e.s.Alert("edit: the new value is not valid JSON, but the old one was")
+	if e.isSingleValue() && format.IsJSON(old) {
+		edited := entries[0].Value
+		if !json.Valid(edited) || !utf8.Valid(edited) {
+			e.s.Alert("edit: the new value is not valid JSON, but the old one was")
+		}
 	}
 	return nil
 }
