@@ -207,9 +207,9 @@ func originFinder(ctx context.Context, s *session.Session, all []backups.Backup)
 		return nil
 	}
 
-	// The log of the open database shows whether it descends from a snapshot. Errors are ignored,
-	// because without the log, the snapshots' metadata decides. But a server that cannot be reached
-	// stays unidentified.
+	// The log of the open database shows whether it descends from a snapshot, if its history reaches
+	// back that far. Errors are ignored, because without the log, the snapshots' metadata decides.
+	// But a server that cannot be reached stays unidentified.
 	db, err := openForBackup(ctx, s)
 	if err == nil {
 		database, _ = database.WithLog(ctx, db)

@@ -29,7 +29,8 @@ import (
 type erasureGuard struct {
 	path string // the path of the database, for errors
 
-	// lag is the time since the guard last asked the store about a forget.
+	// lag is the time since the guard last asked the store about a forget, apart from the time
+	// spent waiting for a server.
 	lag lagTimer
 
 	erasures map[keyName][]engine.Erasure // the server's list, as it was last read

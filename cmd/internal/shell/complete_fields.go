@@ -21,8 +21,8 @@ import (
 // query.Kind) separately, so that thousands of order: keys do not hide the fields of the user:
 // keys.
 
-// To find fields, Tab reads sampledValues values for each of the first sampledPrefixes prefixes,
-// such as user: and order:.
+// To find fields, Tab takes up to sampledPrefixes samples of up to sampledValues values. There is
+// normally one sample for each prefix, such as user: and order:.
 const (
 	sampledValues   = 200
 	sampledPrefixes = 12
