@@ -46,7 +46,7 @@ const (
 type splitter struct {
 	text   string
 	at     int  // the offset in text of the next byte to read
-	fish   bool // use the rules of fish instead of those of bash and zsh
+	fish   bool // parse as fish does, and not as bash and zsh do
 	getenv func(string) string
 
 	line   Line

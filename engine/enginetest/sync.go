@@ -9,8 +9,8 @@ import (
 )
 
 // syncLaws check what package syncer needs from a store to merge two copies of a database: stamps
-// (commit times from a hybrid logical clock, see engine.Stamp) that can be pushed past those of the
-// other copy, versions that include tombstones, and a stable ID for the copy. Each check gets an
+// (commit times from a hybrid logical clock, see engine.Stamp) that can be pushed past the other
+// copy's stamps, versions that include tombstones, and a stable ID for the copy. Each check gets an
 // empty store in an env; see enginetest.go.
 var syncLaws = []law{
 	{"A commit and all after it can be made later than a given stamp", stampAfter},

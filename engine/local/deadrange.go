@@ -20,7 +20,7 @@ import (
 //	state  deleted  expired  deleted  live  deleted
 //	       [------- dead range -------)
 //
-// Each flush, which moves the tail of the log into the tables, computes the range anew. It picks a
+// Each flush, which moves the tail of the log into the tables, recomputes the range. It picks a
 // deleted key, or the start of the previous range, and searches from there for the nearest live
 // keys. The search is bounded, so the range may be smaller than it could be, but it must not
 // contain a live key. All keys in this file are internal keys: the column family, NUL and the key.

@@ -19,8 +19,8 @@ import (
 // If there are writes, Commit takes the write lock and checks the commits since Begin against the
 // readSet. It returns engine.ErrConflict if one of them wrote a key that was read or a key in a
 // range that was scanned, if a value that was read has expired, or if the log no longer has those
-// commits. Otherwise the writes are committed like those of Update. A key that was written without
-// being read causes no conflict.
+// commits. Otherwise the writes are committed as in Update. A key that was written without being
+// read causes no conflict.
 type openTx struct{ *familyTx }
 
 var _ engine.OpenTx = (*openTx)(nil)

@@ -61,8 +61,8 @@ func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev,
 }
 
 // searchTime passes the commits after from and up to newest to a finder that searches for t. It
-// goes from the first record of one segment to that of the next, and reads the records between them
-// only if the finder needs them.
+// goes from the first record of one segment to the first record of the next, and reads the records
+// between them only if the finder needs them.
 func (db *DB) searchTime(ctx context.Context, finder *engine.RevFinder, t time.Time, from, newest log.Position) error {
 	if from.Rev == newest.Rev {
 		return nil

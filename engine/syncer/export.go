@@ -14,8 +14,7 @@ import (
 // sync. A key that was written after the last sync has no such metadata stored yet, so the
 // functions here take the metadata from its keyState, which computes it.
 //
-// Export is for a copy that numbers its revisions anew, and PendingNotes for a copy that keeps
-// them.
+// Export is for a copy that renumbers its revisions, and PendingNotes for a copy that keeps them.
 
 // Export calls put for each key of a synced store, with the writes that recreate the key and its
 // sync metadata in a store that numbers its revisions differently. A very long key may be passed

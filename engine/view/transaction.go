@@ -98,7 +98,7 @@ func (d *Decoder) addOperation(t *Transaction, o *log.Operation) {
 		w.Expires = time.UnixMilli(o.Expires)
 	}
 
-	// Slice t.Writes anew, because append may move d.writes. Clip keeps a caller's append from
+	// Slice t.Writes again, because append may move d.writes. Clip keeps a caller's append from
 	// overwriting the next transaction.
 	first := len(d.writes) - len(t.Writes)
 	d.writes = append(d.writes, w)

@@ -6,9 +6,9 @@ import (
 )
 
 // FindRespelling compares a JSON value before and after a change, and returns a number that is now
-// written differently. A program such as jq 1.6 reads each number as a float64 and prints it anew,
-// so it turns {"version":3.10} into {"version":3.1}. FindRespelling then returns 3.10 and 3.1, so
-// that the user can be warned.
+// written differently. A program such as jq 1.6 reads each number as a float64 and formats it
+// again, so it turns {"version":3.10} into {"version":3.1}. FindRespelling then returns 3.10 and
+// 3.1, so that the user can be warned.
 //
 // Numbers are matched by their member names and float64 values, so the members may have moved.
 // Numbers in strings do not count. numbersIn and jsonNumber are in rounding.go.

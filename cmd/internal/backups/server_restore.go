@@ -182,7 +182,7 @@ func (r *serverRestore) refill(ctx context.Context) error {
 }
 
 // liveUserKeysAnd returns a filter for the keys that are neither deleted nor expired. It accepts
-// the user's column families, and those of kvsh's own families that are listed in reserved.
+// the user's column families, and any of kvsh's own families that reserved lists.
 func liveUserKeysAnd(reserved ...string) func(*engine.Entry) bool {
 	now := time.Now()
 	return func(e *engine.Entry) bool {

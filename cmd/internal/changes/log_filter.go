@@ -106,7 +106,7 @@ func (f *commitFilter) selects(e *engine.Write, headingMatches bool) bool {
 	case f.filtersKeys() && e.Family != family:
 		return false
 	case family == "" && engine.IsReserved(e.Family):
-		// Reserved families hold metadata, such as that of sync. They are shown only if --cf names
+		// Reserved families hold metadata, for example for sync. They are shown only if --cf names
 		// one.
 		return false
 	case !f.matchesWhere(e.Key, e.Value):

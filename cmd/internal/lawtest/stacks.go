@@ -24,7 +24,7 @@ import (
 //
 // The undo is itself pushed as a write, which points to the write that it has restored. The model
 // does not compute the result of an undo. It runs kvsh, reads the records back, and checks that
-// popping the stacks can explain each value. The numbered rules are those of "Undo" in
+// popping the stacks can explain each value. The numbered rules come from the section "Undo" of
 // docs/design.md.
 
 // CheckStacks checks undo --author, with and without --merge, against the rules in the section "Undo" of docs/design.md. Authors

@@ -71,7 +71,7 @@ func (p *play) emptyPeriod() string {
 
 // probe returns a step with one command, in the first database.
 func (g *generator) probe(generate func(*generator) []string) step {
-	// IDs above 100 keep the names of the probe's input files apart from those of the session.
+	// With an ID above 100, the probe's input files get names that the session has not used.
 	g.step = step{id: max(g.step.id, 100) + 1, author: authors[0], files: map[string]string{}, form: inScript}
 	g.step.commands = [][]string{generate(g)}
 	return g.step

@@ -8,8 +8,8 @@ import "syscall"
 // FlushSignals deals with the exception.
 
 // BarrierSignal is a signal that nobody else sends. The kernel and Go both deliver pending signals
-// in the order of their numbers, and its number is higher than those of the signals that end the
-// process.
+// in the order of their numbers, and BarrierSignal has a higher number than the signals that end
+// the process.
 const BarrierSignal = syscall.SIGVTALRM
 
 // FlushSignals waits until the signals that were sent to the process before the call have reached

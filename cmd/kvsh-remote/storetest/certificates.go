@@ -64,8 +64,8 @@ func CertificateFor(t testing.TB, host string) (certFile, keyFile string) {
 
 // Certificates checks a client against a server that requires client certificates. A write must
 // succeed if the KVSH_TLS_ variables name the files cert and key. Without the authority, or without
-// the client's certificate, the error must name the server and the variables to set. set has to
-// connect anew and write to a database on that server.
+// the client's certificate, the error must name the server and the variables to set. The function
+// set must open a new connection and write to a database on that server.
 func Certificates(t *testing.T, cert, key, server string, set func() error) {
 	t.Helper()
 	for _, c := range []struct{ authority, cert, key, want string }{
