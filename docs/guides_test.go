@@ -23,7 +23,7 @@ func TestSearch(t *testing.T) {
 		"family":          "reference#column-families",
 		"column-families": "reference#column-families",
 		"vi":              "shell#vi-mode",
-		"rate limit":      "scripting#rate-limits",
+		"rate limit":      "recipes#rate-limits",
 		"backups":         "backup#",
 		"MAILTO":          "backup#cron", // not in a heading
 		"cro":             "",

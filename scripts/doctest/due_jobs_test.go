@@ -8,7 +8,7 @@ import (
 
 // Each run takes the jobs that have become due since the last one, and is silent if there are none.
 func TestRecipeForJobsWithADueTime(t *testing.T) {
-	r := newRecipe(t, "docs/scripting.md", "Jobs with a due time")
+	r := newRecipe(t, "docs/recipes.md", "Jobs with a due time")
 	r.do(r.commands...)
 	work := r.command(" work ")
 	r.want(work, "")

@@ -14,7 +14,7 @@ import (
 func newOldKeysRecipe(t *testing.T) *recipe {
 	t.Helper()
 	testenv.Need(t, "jq")
-	r := newRecipe(t, "docs/scripting.md", "Delete old keys")
+	r := newRecipe(t, "docs/recipes.md", "Delete old keys")
 	limit := time.Now().Add(-30 * 24 * time.Hour)
 	importAt := func(when time.Time) string {
 		return fmt.Sprintf(" | kvsh app.kv import --time %s", when.UTC().Format(time.RFC3339))
@@ -57,7 +57,7 @@ func TestRecipeForOldKeys(t *testing.T) {
 // Only the log has the time of a large import. Without it, a repair dates the keys to 1970.
 func TestRecipeForOldKeysSparesKeysOfUnknownAge(t *testing.T) {
 	testenv.Need(t, "jq")
-	r := newRecipe(t, "docs/scripting.md", "Delete old keys")
+	r := newRecipe(t, "docs/recipes.md", "Delete old keys")
 	r.do(`jq -nc '{key: "new", value: ("x" * 5000000)}' | kvsh lost.kv import`)
 	r.do("rm -r lost.kv/MANIFEST* lost.kv/MARK lost.kv/log")
 	r.want("kvsh lost.kv repair --to app.kv >/dev/null 2>&1 || echo $?", "4")
