@@ -236,7 +236,7 @@ func FuzzSplitQuoted(f *testing.F) {
 // No text makes Split panic or name a place outside of it, a script reader finds
 // the same commands line by line, and what a script takes the shell takes alike.
 func FuzzScriptIsSplit(f *testing.F) {
-	for _, s := range []string{"a b\nc", "'a\nb' c\n\"\\\"\n\"", "# '\nx", "a;b\r\n", "\"\\", "a |b", "a >b", "a &", "a b&|>", "a {\n\"x\": [1]\n}b '\n'", "a {\"it's\":1}#", "a {\nb [1", "! a"} {
+	for _, s := range []string{"a b\nc", "'a\nb' c\n\"\\\"\n\"", "# '\nx", "a;b\r\n", "\"\\", "a |b", "a >b", "a &", "a b&|>", "a {\n\"x\": [1]\n}b '\n'", "a {\"it's\":1}#", "a {\nb [1", "! a", "!a '\nb'"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, src string) {
@@ -258,12 +258,12 @@ func FuzzScriptIsSplit(f *testing.F) {
 		if !slices.EqualFunc(lines, texts(whole), slices.Equal) {
 			t.Fatalf("Script(%q) = %q, Split = %q", src, lines, texts(whole))
 		}
+		if slices.ContainsFunc(whole, func(c Command) bool { return src[c.Words[0].Start] == '!' }) {
+			return // at the shell, the rest of that line is for sh, and a quote in it opens nothing
+		}
 		atShell, err := Split(nil, src, ShellGrammar)
 		if errors.As(err, &syntax) && syntax.Open {
 			return // JSON may go on there
-		}
-		if slices.ContainsFunc(texts(atShell), func(words []string) bool { return words[0] == "!" }) {
-			return // the rest of that line is for sh
 		}
 		if err != nil || !slices.EqualFunc(texts(atShell), texts(whole), slices.Equal) {
 			t.Fatalf("Split(%q) at the shell = %q, %v, in a script %q", src, texts(atShell), err, texts(whole))
