@@ -40,18 +40,30 @@ func TestLawBulkCommandsBesideAWriter(t *testing.T) {
 	lines = lines[:testenv.SizeFor(t, 1, len(lines))]
 	small, large := jobsDirectory(t, fewJobs), jobsDirectory(t, dbconn.BulkWrites+2*fewJobs)
 
+	// compare reports whether the second writer has committed before the line.
+	compare := func(t *testing.T, r *rand.Rand, line string) (wasOvertaken bool) {
+		t.Chdir(large)
+		order, got := runBesideWriter(t, r, line)
+
+		t.Chdir(small)
+		db := copyOfDatabase(t, "a.kv")
+		for _, command := range order {
+			succeed(t, db, "-c", command)
+		}
+		if want := succeed(t, db, "list", "-v"); got != want {
+			t.Errorf("after\n%s\nthe large database has\n%s\nand the small one\n%s", strings.Join(order, "\n"), got, want)
+		}
+		return order[0] != line
+	}
+
 	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		for _, line := range lines {
-			t.Chdir(large)
-			order, got := runBesideWriter(t, r, line)
-
-			t.Chdir(small)
-			db := copyOfDatabase(t, "a.kv")
-			for _, command := range order {
-				succeed(t, db, "-c", command)
-			}
-			if want := succeed(t, db, "list", "-v"); got != want {
-				t.Errorf("after\n%s\nthe large database has\n%s\nand the small one\n%s", strings.Join(order, "\n"), got, want)
+			// undo holds the lock for most of its steps, so by chance every write may come too late.
+			const maxRuns = 5
+			for run := 1; !compare(t, r, line); run++ {
+				if run == maxRuns {
+					t.Fatalf("in %d runs, the second writer has not committed before %s", maxRuns, line)
+				}
 			}
 		}
 	})
@@ -100,9 +112,6 @@ func runBesideWriter(t *testing.T, r *rand.Rand, line string) (order []string, l
 		jobs = jobs[1:]
 	})
 
-	if len(before) == 0 {
-		t.Errorf("the second writer has not committed before %s", line)
-	}
 	order = append(append(before, line), after...)
 	return order, succeed(t, db, "list", "-v", "--regex", watchedKeys)
 }
