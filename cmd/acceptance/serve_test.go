@@ -64,19 +64,22 @@ func ask(c net.Conn, line string) (string, error) {
 // socket.
 func TestServeKilled(t *testing.T) {
 	path := directoryToServe(t)
+	const clients = 8
+	// On a busy machine, a client may get no turn before the kill. Its counter then stays as it was.
+	var acked [clients]int
 	for range 3 {
 		p := startServe(t, path)
-		const clients = 8
-		var acked [clients]int
+		var conns [clients]net.Conn
+		for i := range conns {
+			var err error
+			if conns[i], err = net.Dial("unix", path+".sock"); err != nil {
+				t.Fatal(err)
+			}
+		}
 		var wg sync.WaitGroup
 		var all atomic.Int64
-		for i := range clients {
+		for i, c := range conns {
 			wg.Go(func() {
-				c, err := net.Dial("unix", path+".sock")
-				if err != nil {
-					t.Error(err)
-					return
-				}
 				defer c.Close()
 				for {
 					answer, err := ask(c, fmt.Sprint("INCR n", i))
@@ -96,10 +99,12 @@ func TestServeKilled(t *testing.T) {
 		wg.Wait()
 		_ = p.Wait()
 		for i, want := range acked {
-			code, out, errs := invoke(t, "", "-d", path, "get", fmt.Sprint("n", i))
-			if n, _ := strconv.Atoi(strings.TrimSpace(out)); code != exit.Yes || n < want || n > want+1 {
+			code, out, errs := invoke(t, "", "-d", path, "get", "--default", "0", fmt.Sprint("n", i))
+			n, _ := strconv.Atoi(strings.TrimSpace(out))
+			if code != exit.Yes || n < want || n > want+1 {
 				t.Errorf("n%d = %q %s after the kill, want %d or one more", i, out, errs, want)
 			}
+			acked[i] = n
 		}
 	}
 }
