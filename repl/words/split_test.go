@@ -258,10 +258,10 @@ func FuzzScriptIsSplit(f *testing.F) {
 		if !slices.EqualFunc(lines, texts(whole), slices.Equal) {
 			t.Fatalf("Script(%q) = %q, Split = %q", src, lines, texts(whole))
 		}
+		atShell, err := Split(nil, src, ShellGrammar)
 		if slices.ContainsFunc(whole, func(c Command) bool { return src[c.Words[0].Start] == '!' }) {
 			return // at the shell, the rest of that line is for sh, and a quote in it opens nothing
 		}
-		atShell, err := Split(nil, src, ShellGrammar)
 		if errors.As(err, &syntax) && syntax.Open {
 			return // JSON may go on there
 		}
