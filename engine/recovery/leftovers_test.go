@@ -253,8 +253,8 @@ func TestLawFileMovedAway(t *testing.T) {
 	})
 }
 
-// A segment that is put back into history/ instead of log/ stays there, and a check says where it belongs.
-func TestMisplacedSegmentIsNoLeftover(t *testing.T) {
+// withMisplacedSegment returns a ledger whose first segment is in history/ instead of log/.
+func withMisplacedSegment(t *testing.T) *ledger {
 	l := newLedger(t, search.Rand(t))
 	l.must(l.with(func(db *local.DB) error {
 		for range 12 {
@@ -267,13 +267,32 @@ func TestMisplacedSegmentIsNoLeftover(t *testing.T) {
 	}))
 	name := log.SegmentName(1)
 	l.must(os.Rename(filepath.Join(l.dir, log.Dir, name), filepath.Join(l.dir, log.HistoryDir, name)))
+	return l
+}
 
+// A segment that is put back into history/ instead of log/ stays there, and a check says where it belongs.
+func TestMisplacedSegmentIsNoLeftover(t *testing.T) {
+	l := withMisplacedSegment(t)
 	report, err := repair.Check(t.Context(), nil, l.dir, false)
 	if err != nil || len(report.Faults) != 1 || !strings.Contains(report.Faults[0].Reason, "belong in log/") {
 		t.Errorf("Check = %v, %v, want only that the segment belongs in log/", report.Faults, err)
 	}
 	l.must(l.write(2))
 	l.checkNothingDisowned("after two writes")
+}
+
+// ClearHistory is not told where the log ends, but must still move only what is past that end.
+func TestClearHistory(t *testing.T) {
+	l := withMisplacedSegment(t)
+	l.must(os.WriteFile(filepath.Join(l.dir, log.HistoryDir, log.SegmentName(99)), []byte("newer"), 0o600))
+	dir := vfs.At(vfs.OS, l.dir)
+	man, _, err := manifest.ReadBoth(dir)
+	l.must(err)
+
+	l.must(recovery.ClearHistory(dir, man, l.clock.Now(), func(engine.Notice) {}))
+	if got, err := log.ListHistory(dir); err != nil || !slices.Equal(got, []engine.Rev{1}) {
+		t.Errorf("after ClearHistory, history/ has the segments %v, %v, want only 1", got, err)
+	}
 }
 
 func TestLeftovers(t *testing.T) {
