@@ -64,7 +64,7 @@ func ask(c net.Conn, line string) (string, error) {
 // socket.
 func TestServeKilled(t *testing.T) {
 	path := directoryToServe(t)
-	const clients = 8
+	const clients, writesBeforeKill = 8, 300
 	// On a busy machine, a client may get no turn before the kill. Its counter then stays as it was.
 	var acked [clients]int
 	for range 3 {
@@ -90,13 +90,16 @@ func TestServeKilled(t *testing.T) {
 						t.Errorf("INCR answers %q", answer)
 						return
 					}
-					if all.Add(1) == 300 {
+					if all.Add(1) == writesBeforeKill {
 						_ = p.Process.Kill()
 					}
 				}
 			})
 		}
 		wg.Wait()
+		if all.Load() < writesBeforeKill {
+			t.Fatalf("the server stopped answering after %d writes, before it was killed", all.Load())
+		}
 		_ = p.Wait()
 		for i, want := range acked {
 			code, out, errs := invoke(t, "", "-d", path, "get", "--default", "0", fmt.Sprint("n", i))
