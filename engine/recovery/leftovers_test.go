@@ -281,7 +281,7 @@ func TestMisplacedSegmentIsNoLeftover(t *testing.T) {
 	l.checkNothingDisowned("after two writes")
 }
 
-// ClearHistory is not told where the log ends, but must still move only what is past that end.
+// ClearHistory finds the end of the log itself. It moves a segment past that end, and keeps a misplaced one.
 func TestClearHistory(t *testing.T) {
 	l := withMisplacedSegment(t)
 	l.must(os.WriteFile(filepath.Join(l.dir, log.HistoryDir, log.SegmentName(99)), []byte("newer"), 0o600))
