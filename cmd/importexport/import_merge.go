@@ -2,11 +2,14 @@ package importexport
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/importer"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 
@@ -15,8 +18,10 @@ import (
 
 // With --on-conflict merge, an import sets only the fields that the input has, and keeps the other
 // fields of each stored record. Package importer does the merging. This file decides when a merge
-// is allowed, and suggests one after a plain import that has lost data. For example, importing the
-// CSV row {"age":"37"} over {"name":"Ada","age":36} drops the name and turns the age into text.
+// is allowed, and when a plain import should have been one. For example, importing the CSV row
+// {"age":"37"} over {"name":"Ada","age":36} drops the name and turns the age into text. A file that
+// would drop a field is refused. A pipe cannot be read again, so it only gets a tip, as does a
+// change of type.
 
 // checkMerge returns an error if another flag rules out --on-conflict merge.
 func (o *importOptions) checkMerge() error {
@@ -26,7 +31,7 @@ func (o *importOptions) checkMerge() error {
 	switch {
 	case o.Secret:
 		return refuse("--secret", "a secret has no fields, and is replaced as a whole")
-	case o.batch != 0:
+	case o.Batch != 0:
 		return refuse("--batch", "split the file, and merge each part")
 	case o.Delete:
 		return refuse("--delete", "a merge keeps everything that the input lacks")
@@ -43,6 +48,53 @@ func (o *importOptions) couldMerge(c *cobra.Command) bool {
 	return !hasChosen && o.checkMerge() == nil
 }
 
+// guardsFields reports whether the import must fail if a row lacks a field of the record that it
+// replaces. --delete and --on-conflict say what the user wants to happen to the stored records.
+func (l *fileLoader) guardsFields() bool {
+	hasChosen := l.o.Delete || l.c.Flags().Changed("on-conflict")
+	return l.o.IsFile && l.records.HasCells() && !hasChosen && !l.o.guardsNumbers
+}
+
+// checkKeepsFields is the engine.ReplaceCheck for guardsFields.
+func (l *fileLoader) checkKeepsFields(old, _ []byte) error {
+	return l.input.CheckKeepsFields(old, l.o.checkMerge() == nil)
+}
+
+// checkFieldsInTx yields the writes unchanged, and applies checkKeepsFields to the values that they
+// replace. A load in an open transaction needs that, because it runs no engine.ReplaceCheck. The
+// load reads the same keys, so the check adds no conflicts.
+func (l *fileLoader) checkFieldsInTx(writes dbconn.Writes) dbconn.Writes {
+	return func(yield func(engine.Write, error) bool) {
+		tx := l.s.DB.Tx().WithContext(l.c.Context())
+		for w, err := range writes {
+			if err == nil {
+				// If the key cannot be read, the load reports why.
+				old, _ := tx.In(w.Family).Get(strings.Clone(w.Key))
+				if refusal := l.checkKeepsFields(old.Value, w.Value); refusal != nil {
+					err = fmt.Errorf("key %s: %w", quote.Word(w.Key), refusal)
+				}
+			}
+			if !yield(w, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// withExtraCheck returns a context in which a load runs check after the engine.ReplaceCheck that ctx
+// already has.
+func withExtraCheck(ctx context.Context, check engine.ReplaceCheck) context.Context {
+	earlier := engine.ReplaceCheckOf(ctx)
+	return engine.WithReplaceCheck(ctx, func(old, replacement []byte) error {
+		if earlier != nil {
+			if err := earlier(old, replacement); err != nil {
+				return err
+			}
+		}
+		return check(old, replacement)
+	})
+}
+
 // A lossWatcher compares the rows of a table with the records that they replace. It notices if a
 // row drops a field of the record, or turns a field into text.
 type lossWatcher struct {
@@ -54,21 +106,13 @@ type lossWatcher struct {
 // tip does not slow down a large import.
 const maxWatchedBytes = 1 << 20
 
-// watch returns a context in which a load shows the watcher each value that it replaces. Any
-// engine.ReplaceCheck that ctx already has still runs, and still decides whether the load may go
-// on.
-func (l *lossWatcher) watch(ctx context.Context) context.Context {
-	guard := engine.ReplaceCheckOf(ctx)
-	return engine.WithReplaceCheck(ctx, func(old, row []byte) error {
-		if !l.hasLoss && l.checkedBytes < maxWatchedBytes {
-			l.checkedBytes += len(old) + len(row)
-			l.hasLoss = importer.LosesFields(old, row)
-		}
-		if guard == nil {
-			return nil
-		}
-		return guard(old, row)
-	})
+// watch is an engine.ReplaceCheck that refuses nothing.
+func (l *lossWatcher) watch(old, row []byte) error {
+	if !l.hasLoss && l.checkedBytes < maxWatchedBytes {
+		l.checkedBytes += len(old) + len(row)
+		l.hasLoss = importer.LosesFields(old, row)
+	}
+	return nil
 }
 
 // tell suggests a merge if the watcher has seen a loss. w is the outcome of the import, which

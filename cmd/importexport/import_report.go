@@ -12,7 +12,6 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/setting"
-	"kvsh/format"
 )
 
 // This file prints the report of a successful import. It serves a person at a terminal as well as a
@@ -27,7 +26,6 @@ func (f *loadedFile) report(ctx context.Context, s *session.Session, o *importOp
 	}
 
 	if o.Delete {
-		warnIfAllReplaced(s, f.result, f.written)
 		warnOfShortHistory(ctx, s, f.result, f.written)
 	}
 	f.encrypt.notePlainText(ctx, s, f.result)
@@ -74,12 +72,6 @@ func (f *loadedFile) reportReading(s *session.Session, o *importOptions) {
 		s.Note(additions)
 	}
 
-	for _, warning := range f.records.TypedWarnings {
-		// An ambiguous warning rests on fields that a complete API response has too. It becomes an
-		// alert only if the import has deleted keys.
-		mayBeFalseAlarm := warning.IsAmbiguous && f.result.Deleted == 0
-		s.AlertIf(!f.records.Expects(warning) && !mayBeFalseAlarm, warning.Text)
-	}
 	s.Tell(f.input.Notices(f.result)...)
 }
 
@@ -103,22 +95,6 @@ func reportCounts(s *session.Session, r engine.LoadResult, took time.Duration) e
 	}
 	s.Note(text)
 	return nil
-}
-
-// warnIfAllReplaced warns if --delete has found none of the stored keys in the input. A job for
-// which that is normal passes -y.
-func warnIfAllReplaced(s *session.Session, r engine.LoadResult, w dbconn.WriteResult) {
-	hasReplacedAll := r.Deleted > 0 && commonKeys(r) == 0
-	if s.Settings.Yes || !hasReplacedAll {
-		return
-	}
-
-	warning := notice.Warning("the input has none of the existing keys, so this may be the wrong database")
-	if w.Rev > 0 && !w.Dry {
-		warning.Text += "; to bring back " + format.HumanPlural(r.Deleted, "deleted key")
-		warning.Commands = []notice.Command{notice.Run("undo", "--rev", fmt.Sprint(w.Rev))}
-	}
-	s.Tell(warning)
 }
 
 // warnOfShortHistory warns if a database has missed the long history of a feed, which is an input

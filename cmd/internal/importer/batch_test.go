@@ -2,7 +2,6 @@ package importer
 
 import (
 	"errors"
-	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -22,27 +21,5 @@ func TestLoadBatchesKeepsEarlierBatches(t *testing.T) {
 	}
 	if got, want := contents(t, db), []string{"/a=1", "/b=2", "/d=old"}; !slices.Equal(got, want) {
 		t.Errorf("the keys = %q, want %q", got, want)
-	}
-}
-
-func TestCountRepeatsBeyondMemory(t *testing.T) {
-	const keySize = 1000
-	const keys = 2 * repeatsMemory / keySize
-	var text strings.Builder
-	for i := range keys + 1 {
-		text.WriteString(record("", fmt.Sprintf("%0*d", keySize, i%keys), fmt.Sprint(i)))
-	}
-
-	for dir, want := range map[string]string{t.TempDir(): "1 record replaced", t.TempDir() + "/missing": "cannot check"} {
-		in := newInput(t, text.String(), Options{})
-		for _, err := range in.CountRepeats(t.Context(), in.Writes(), dir) {
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
-		got := in.Notices(engine.LoadResult{Added: keys, Changed: 1})
-		if len(got) != 1 || !strings.HasPrefix(got[0].Text, want) {
-			t.Errorf("Notices() = %v, want %q", got, want)
-		}
 	}
 }

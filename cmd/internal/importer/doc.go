@@ -1,7 +1,8 @@
 // Package importer takes the records of a file to a database. It neither prints nor asks anything.
 //
 // An [Input] turns the records into writes, which a plain import loads at once or with
-// [LoadBatches].
+// [LoadBatches]. It refuses an input that shows the options to be wrong, as when a first import would
+// lose rows.
 //
 // An import with --delete, --diff or --on-conflict merge must first find out what it changes.
 // [Input.Sort] turns the writes into a [Sorted], and a merge join with the database gives a [Plan]

@@ -8,17 +8,21 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/format/files"
 )
 
-// newInput returns an input that reads text. The format is JSON Lines unless the options name a file.
+// newInput returns an input that reads text. The format is JSON Lines unless the options name a
+// file. The import is not the first one.
 func newInput(t *testing.T, text string, o Options) *Input {
 	t.Helper()
 	if o.Name == "" {
 		o.Name = "in.jsonl"
 	}
+	o.TempDir = t.TempDir()
+	o.HasKey = func(string, engine.Range) bool { return true }
 	records, err := files.NewImporter(strings.NewReader(text), o.ImportOptions)
 	if err != nil {
 		t.Fatal(err)
@@ -82,13 +86,13 @@ func TestInput(t *testing.T) {
 			[]string{"the input has several column families, and --cf put all of its records in \"f\""},
 		},
 		{"identical repeat", a1 + a1, Options{}, []string{"/a=1"}, []string{replaced}},
-		{"identical repeat, quiet", a1 + a1, Options{Quiet: true}, []string{"/a=1"}, nil},
-		{"different repeat, quiet", a1 + a2, Options{Quiet: true}, []string{"/a=2"}, []string{replaced}},
+		{"different repeat", a1 + a2, Options{}, []string{"/a=2"}, []string{"alert: " + replaced}},
+		{"expected repeat", a1 + a2, Options{ExpectsRepeats: true}, []string{"/a=2"}, []string{replaced}},
 		{
 			"expired", a1 + `{"key":"x","value":"1","expires":"2001-01-01T00:00:00Z"}`,
 			Options{},
 			[]string{"/a=1"},
-			[]string{"1 record expired before 2030-01-01 00:00:00, the time on this machine"},
+			[]string{"alert: 1 record expired before 2030-01-01 00:00:00, the time on this machine"},
 		},
 	}
 	for _, tt := range tests {
@@ -99,6 +103,9 @@ func TestInput(t *testing.T) {
 		}
 		var got []string
 		for _, n := range in.Notices(result) {
+			if n.Level == notice.LevelAlert {
+				n.Text = "alert: " + n.Text
+			}
 			got = append(got, n.Text)
 		}
 		if !slices.Equal(got, tt.notices) {

@@ -23,7 +23,12 @@ const maxPlanBytes = 16 << 20
 type Plan struct {
 	Result  engine.LoadResult
 	IsLarge bool // the changes are not in memory, so Each and Writes have to read the database again
-	each    func(changeFunc) error
+
+	// UnrelatedKey is set if --delete removes all stored keys, and one of their values does not
+	// resemble the input. It is the first such key.
+	UnrelatedKey string
+
+	each func(changeFunc) error
 }
 
 // Plan compares the input with the state that tx reads. It writes nothing. Unless mayBeLarge is
@@ -75,7 +80,13 @@ func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan
 		}
 		return nil
 	}
-	return p, nil
+
+	r := p.Result
+	deletesAll := s.o.Delete && r.Deleted > 0 && r.Changed+r.Same+r.Kept == 0
+	if deletesAll {
+		p.UnrelatedKey, err = p.findUnrelated()
+	}
+	return p, err
 }
 
 // Each calls f with each change, in the order of column families and keys. A change is only valid during the call.
@@ -99,7 +110,7 @@ func cloneEntry(key string, e *engine.Entry) *engine.Entry {
 	return &clone
 }
 
-// errStopped ends a join when the consumer of Writes wants no more.
+// errStopped ends a join when its consumer wants no more.
 var errStopped = errors.New("stopped")
 
 // Writes yields the changes as writes. It can only yield an error if the plan is large.

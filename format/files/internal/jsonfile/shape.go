@@ -100,7 +100,7 @@ func (m *jsonReader) hasOnlyFields(names ...string) bool {
 // emitEtcdResponse imports the keys in the current object, which is a response from etcd.
 func (m *jsonReader) emitEtcdResponse() error {
 	if string(m.member("more")) == "true" {
-		m.Report.Warn(codec.Warning{Text: `etcd left keys out of its response ("more" is true), as it does with --limit`})
+		m.Report.Warn(codec.Warning{Kind: codec.IncompleteResponse, Text: `etcd left keys out of its response ("more" is true), as it does with --limit`})
 	}
 	if m.member("kvs") == nil {
 		m.Report.Warn(codec.Warning{Text: "etcd's response has no keys"})

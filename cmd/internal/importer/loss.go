@@ -1,0 +1,206 @@
+package importer
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/format/files"
+)
+
+// An import can lose a part of its input: rows that repeat a key, and the columns beside key and
+// value. Undo cannot bring them back, because they are never written. What happens depends on who
+// is probably running the import:
+//
+//	the import                           the outcome
+//	the first one, from a file           it is refused, because the flags are probably wrong
+//	the first one, from a pipe           the rest is stored, and Shortfall returns an error
+//	a later one, or one with --batch     the rest is stored, and Notices has a warning
+//
+// An import is the first one if no stored key starts with Options.AddPrefix. A later import belongs
+// to a running job, whose flags have worked before, and a refusal would cost it a day's input. A
+// pipe is never refused, because it cannot be read again.
+
+// A loss describes a part of the input that is not stored.
+type loss struct {
+	cause string             // a clause that follows "because"
+	ways  []files.Suggestion // how to avoid the loss, or to accept it
+}
+
+// checkLosses refuses the first import of a file if it loses data. Call it after the last record.
+func (in *Input) checkLosses() error {
+	if in.o.Batch > 0 {
+		return nil
+	}
+	lost := cmp.Or(in.lostRows(), in.lostColumns())
+	if lost == nil || in.hasStoredKey(engine.Range{Prefix: in.o.AddPrefix}) {
+		return nil
+	}
+
+	if in.o.IsFile {
+		return in.refusal(in.name()+": the import would lose data, because "+lost.cause, lost.ways)
+	}
+	in.pipedLoss = lost
+	return nil
+}
+
+// lostRows returns the loss of the rows that others replace, or nil. In a file of settings, a later
+// line is meant to override an earlier one, so that is no loss.
+func (in *Input) lostRows() *loss {
+	o, r := &in.o, in.repeats
+	hasRows := in.records.HasRows() || in.mergesFamilies
+	if !r.losesData() || !hasRows || o.ExpectsRepeats {
+		return nil
+	}
+
+	cause := fmt.Sprintf("records %d and %d differ but have the same %s", r.replaced, r.firstDiffering, cmp.Or(o.Key, "key"))
+	if r.count > 1 {
+		cause += fmt.Sprintf(" (%d of %d records are repeats)", r.count, in.count)
+	}
+
+	const joinFields = "to keep every record, join several fields with --key A,B"
+	accept := files.Suggestion{Text: "to keep only the last record of each key", Flags: []string{"--on-conflict", "replace"}}
+	switch {
+	case in.mergesFamilies:
+		accept.Text = "to keep the column families apart, leave out --cf; " + accept.Text
+	case o.Delete || o.IsMerged:
+		// Row numbers do not identify a record from one version of a file to the next.
+		accept.Text = joinFields + "; " + accept.Text
+	default:
+		number := files.Suggestion{Text: joinFields + "; to number the records instead", Flags: []string{"--number"}}
+		return &loss{cause, []files.Suggestion{number, accept}}
+	}
+	return &loss{cause, []files.Suggestion{accept}}
+}
+
+// lostColumns returns the loss of the columns beside key and value, or nil. With --key, --value or
+// --number, the user has said what the records consist of.
+func (in *Input) lostColumns() *loss {
+	if in.o.selectsFields() || in.expectsDroppedFields() {
+		return nil
+	}
+
+	dropped := in.records.DroppedFields()
+	accept := files.Suggestion{Text: "to store only the values", Flags: []string{"--value", "value"}}
+	if in.hasMetadata {
+		// --value would also drop the expiry times and the column families.
+		accept.Flags = []string{"--omit", listOfNames(dropped)}
+	}
+	keep := files.Suggestion{Text: "to store all fields, as JSON", Flags: []string{"--key", "key"}}
+	return &loss{"the input has more than keys and values (" + in.records.DescribeDroppedFields("") + ")", []files.Suggestion{keep, accept}}
+}
+
+// listOfNames returns the value of --omit that stands for the given top-level fields.
+func listOfNames(names []string) string {
+	names = slices.Clone(names)
+	for i, name := range names {
+		if strings.Contains(name, ",") {
+			names[i] = `"` + name + `"`
+		}
+	}
+	return strings.Join(names, ",")
+}
+
+// expectsDroppedFields reports whether the user would miss none of the fields that the reader has
+// left out, if there are any.
+func (in *Input) expectsDroppedFields() bool {
+	if in.records.Expects(files.Warning{Kind: files.FieldsLeftOut}) {
+		return true
+	}
+
+	// The output of list -l has the size of each value, beside its revision and time.
+	columns := in.records.Columns
+	isListing := in.records.IsOwnExport() || (slices.Contains(columns, "rev") && slices.Contains(columns, "time"))
+	return !slices.ContainsFunc(in.records.DroppedFields(), func(name string) bool {
+		isDerived := isListing && name == "size"
+		isOmitted := !in.o.selectsFields() && in.omitter.names(name)
+		return !isDerived && !isOmitted
+	})
+}
+
+// partialResponse returns the warning with which the response of an API says clearly that it is
+// partial or has failed, if that keeps --delete from deleting.
+func (in *Input) partialResponse() (warning files.Warning, ok bool) {
+	for _, w := range in.records.TypedWarnings {
+		if in.o.Delete && w.Kind == files.IncompleteResponse && !w.IsAmbiguous {
+			return w, true
+		}
+	}
+	return warning, false
+}
+
+// Shortfall returns an error if the import has stored its records, but has not done all that it was
+// asked to do. Call it after the commit, or after a dry run with isDry set.
+func (in *Input) Shortfall(isDry bool) error {
+	imported := in.name() + " was imported"
+	if isDry {
+		imported = in.name() + " would be imported"
+	}
+
+	if warning, ok := in.partialResponse(); ok {
+		return exit.Refusedf("%s without deleting any key, because %s", imported, warning.Text).
+			WithHint("import all pages as one input; to mirror only these records, extract their list, as with jq .data")
+	}
+	if in.pipedLoss != nil {
+		// The input has no name under which it can be read again, so the hint has no commands.
+		return &exit.Error{
+			Code: exit.Refused, Msg: imported + " only in part, because " + in.pipedLoss.cause,
+			Err: &files.InputError{Suggestions: in.pipedLoss.ways},
+		}
+	}
+	return nil
+}
+
+// refusal returns an error with exit status 6. userfile.WithHint turns ways into commands.
+func (in *Input) refusal(message string, ways []files.Suggestion) error {
+	return &exit.Error{Code: exit.Refused, Msg: message, Err: &files.InputError{Name: in.o.Name, Suggestions: ways}}
+}
+
+// readerNotices returns the warnings of the reader, except the one that Shortfall reports.
+func (in *Input) readerNotices(result engine.LoadResult) (notices []notice.Notice) {
+	partial, _ := in.partialResponse()
+	for _, w := range in.records.TypedWarnings {
+		isExpected := in.records.Expects(w)
+		switch {
+		case w == partial:
+			continue
+		case w.Kind == files.FieldsLeftOut:
+			isExpected = in.expectsDroppedFields()
+		case w.IsAmbiguous && result.Deleted == 0:
+			// The warning rests on fields that a complete response has too, and no harm is done.
+			isExpected = true
+		}
+		notices = append(notices, notice.AlertIf(!isExpected, w.Text))
+	}
+	return notices
+}
+
+// repeatNotices returns a warning and advice if records have given way to others with the same key.
+func (in *Input) repeatNotices() []notice.Notice {
+	o := &in.o
+	if in.repeats.count == 0 {
+		return nil
+	}
+
+	// Within a batch the last record always wins, but engine.Keep lets an earlier batch win.
+	fate := "replaced by later ones"
+	if o.Batch > 0 && o.OnConflict == engine.Keep {
+		fate = "left out in favor of others"
+	}
+	text := fmt.Sprintf("%s %s with the same %s", format.Plural(in.repeats.count, "record"), fate, cmp.Or(o.Key, "key"))
+	isAsked := o.ExpectsRepeats && o.OnConflict == engine.Replace
+	warning := notice.AlertIf(in.repeats.losesData() && !isAsked, text)
+
+	switch {
+	case o.Key == "" || in.pipedLoss != nil:
+		return []notice.Notice{warning}
+	case o.Delete || o.IsMerged:
+		return []notice.Notice{warning, notice.Tip("--key A,B builds the key from several fields")}
+	}
+	return []notice.Notice{warning, notice.Tip("--number keeps every record, and --key A,B builds the key from several fields")}
+}
