@@ -21,7 +21,6 @@ func newInput(t *testing.T, text string, o Options) *Input {
 	if o.Name == "" {
 		o.Name = "in.jsonl"
 	}
-	o.TempDir = t.TempDir()
 	o.HasKey = func(string, engine.Range) bool { return true }
 	records, err := files.NewImporter(strings.NewReader(text), o.ImportOptions)
 	if err != nil {

@@ -45,6 +45,13 @@ func (in *Input) checkLosses() error {
 	if in.o.IsFile {
 		return in.refusal(in.name()+": the import would lose data, because "+lost.cause, lost.ways)
 	}
+
+	// A running feed may find its prefix empty, as when a worker has drained it. A lone repeat is
+	// then more likely a correction than a sign of the wrong key.
+	isLoneRepeat := in.repeats.count == 1 && in.lostColumns() == nil
+	if isLoneRepeat && in.hasStoredKey(engine.Range{}) {
+		return nil
+	}
 	in.pipedLoss = lost
 	return nil
 }

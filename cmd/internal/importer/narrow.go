@@ -16,6 +16,7 @@ import (
 
 // A rowLayout describes the objects that the rows of a table become.
 type rowLayout struct {
+	// names has the columns in lower case. A header that changes only its case loses no data.
 	names map[string]bool
 
 	// leadIns has the text before each cell, such as {"name":" and ,"city":".
@@ -27,7 +28,7 @@ func layoutOf(row []byte) rowLayout {
 	layout := rowLayout{names: map[string]bool{}}
 	separator := "{"
 	field.Members(row, func(quoted, _ []byte) {
-		layout.names[string(nameOf(quoted))] = true
+		layout.names[strings.ToLower(string(nameOf(quoted)))] = true
 		layout.leadIns = append(layout.leadIns, []byte(separator+string(quoted)+`:"`))
 		separator = ","
 	})
@@ -58,17 +59,18 @@ func (in *Input) CheckKeepsFields(old []byte, mayMerge bool) error {
 		return nil
 	}
 
-	var lost []byte
+	lost := ""
 	isObject := field.Members(old, func(quoted, raw []byte) {
-		if lost != nil || in.layout.names[string(nameOf(quoted))] {
+		name := string(nameOf(quoted))
+		if lost != "" || in.layout.names[strings.ToLower(name)] {
 			return
 		}
 		value := field.Value{Kind: field.KindOf(raw[0]), Raw: raw}
-		if !value.Empty() && !in.mayLackColumn(string(nameOf(quoted))) {
-			lost = quoted
+		if !value.Empty() && !in.mayLackColumn(name) {
+			lost = quote.Word(name)
 		}
 	})
-	if !isObject || lost == nil {
+	if !isObject || lost == "" {
 		return nil
 	}
 
@@ -77,7 +79,7 @@ func (in *Input) CheckKeepsFields(old []byte, mayMerge bool) error {
 		ways = append(ways, files.Suggestion{Text: "to keep the other fields", Flags: []string{"--on-conflict", "merge"}})
 	}
 	ways = append(ways, files.Suggestion{Text: "to replace whole records", Flags: []string{"--on-conflict", "replace"}})
-	return in.refusal("the record would lose its field "+quote.Word(string(nameOf(lost)))+", for which the table has no column", ways)
+	return in.refusal("the record would lose its field "+lost+", for which the table has no column", ways)
 }
 
 // mayLackColumn reports whether a stored field is meant to go: it has become the key, --omit names

@@ -15,7 +15,7 @@ import (
 func commitPlan(t *testing.T, db engine.Store, text string, o Options, mayBeLarge bool) *Plan {
 	t.Helper()
 	in := newInput(t, text, o)
-	sorted, err := in.Sort(t.Context(), in.Writes())
+	sorted, err := in.Sort(t.Context(), in.Writes(), t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ func TestSortRefusesIncompleteInputForDelete(t *testing.T) {
 	for _, tt := range tests {
 		for _, deletes := range []bool{false, true} {
 			in := newInput(t, tt.text, Options{ImportOptions: tt.read, Delete: deletes})
-			sorted, err := in.Sort(t.Context(), in.Writes())
+			sorted, err := in.Sort(t.Context(), in.Writes(), t.TempDir())
 			if err == nil {
 				sorted.Close()
 			}
@@ -39,7 +39,7 @@ func TestSortStopsWhenCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	in := newInput(t, record("", "a", "1"), Options{})
-	if _, err := in.Sort(ctx, in.Writes()); !errors.Is(err, context.Canceled) {
+	if _, err := in.Sort(ctx, in.Writes(), t.TempDir()); !errors.Is(err, context.Canceled) {
 		t.Errorf("Sort() = %v, want %v", err, context.Canceled)
 	}
 }

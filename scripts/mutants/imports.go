@@ -1,0 +1,65 @@
+package main
+
+// importMutants weaken the checks that keep an import from losing, leaking or doubling data.
+var importMutants = []mutant{
+	{
+		name: "import: a first import refuses to lose rows", promise: "a wrong --key drops no row", file: "cmd/internal/importer/loss.go",
+		old: "if !r.losesData() || !hasRows", new: "if true || !r.losesData() || !hasRows",
+		tests: "^TestScripts$/^import_first$",
+	},
+	{
+		name: "import: a first import refuses to lose columns", promise: "no column is dropped unasked", file: "cmd/internal/importer/loss.go",
+		old: "if in.o.selectsFields() ||", new: "if true || in.o.selectsFields() ||",
+		tests: "^TestScripts$/^import_first$",
+	},
+	{
+		name: "import: a pipe that loses data is stored", promise: "a refusal loses no piped input", file: "cmd/internal/importer/loss.go",
+		old: "if in.o.IsFile {", new: "if true {",
+		tests: "^TestScripts$/^import_first$",
+	},
+	{
+		name: "import: a pipe that loses data fails", promise: "a loss has an error status", file: "cmd/internal/importer/loss.go",
+		old: "in.pipedLoss = lost", new: "_ = lost",
+		tests: "^TestScripts$/^import_first$",
+	},
+	{
+		name: "import: repeats are found in the temporary file", promise: "the check holds for an input of any size", file: "cmd/internal/importer/repeats.go",
+		old: "found.add(block, latest)", new: "_ = block",
+		tests: "^TestScripts$/^import_first$",
+	},
+	{
+		name: "import: a partial response deletes nothing", promise: "the records of later pages survive", file: "cmd/internal/importer/sorted.go",
+		old: "s.o.Delete = false", new: "_ = s",
+		tests: "^TestScripts$/^import_mirror$",
+	},
+	{
+		name: "import: --delete asks before it empties another database", promise: "the wrong database keeps its keys", file: "cmd/importexport/import_compare.go",
+		old: " || plan.UnrelatedKey != \"\"", new: "",
+		tests: "^TestScripts$/^import_mirror$",
+	},
+	{
+		name: "import: --omit refuses a near miss", promise: "a misspelled field is not stored", file: "cmd/internal/importer/omit.go",
+		old: "if slices.Contains(o.isInValue, false) {", new: "if false {",
+		tests: "^TestScripts$/^import_omit_typo$",
+	},
+	{
+		name: "import: the first batch is checked before its commit", promise: "--batch stores nothing that the import refuses", file: "cmd/internal/importer/input.go",
+		old: "if in.count == int64(o.Batch) {", new: "if false {",
+		tests: "^TestScripts$/^import_omit_typo$",
+	},
+	{
+		name: "import: a narrow table strips no record", promise: "stored fields survive", file: "cmd/importexport/import_load.go",
+		old: "if l.guardsFields() {", new: "if false {",
+		tests: "^TestScripts$/^import_narrow$",
+	},
+	{
+		name: "import: a narrow table strips no record in a transaction", promise: "stored fields survive", file: "cmd/importexport/import_load.go",
+		old: "if l.s.DB.InTx() && l.guardsFields() {", new: "if false {",
+		tests: "^TestScripts$/^import_narrow$",
+	},
+	{
+		name: "import: --add-prefix doubles no prefix", promise: "an export is not stored a second time", file: "cmd/internal/importer/input.go",
+		old: "if in.prefixed == 0 || in.prefixed < in.count", new: "if in.prefixed >= 0 || in.prefixed < in.count",
+		tests: "^TestScripts$/^import_prefix$",
+	},
+}
