@@ -37,6 +37,17 @@ func TestPipeDoesNotWriteToListedDatabase(t *testing.T) {
 	}
 }
 
+func TestPipeDoesNotWriteToDatabaseOfAnyCommand(t *testing.T) {
+	term, _, archive := shellBesideArchive(t)
+	for _, command := range []string{"incr -d archive.kv n", "log -d archive.kv", "tree -d archive.kv"} {
+		term.Finish(command + " | kvsh set -i a\r")
+		screen := term.WaitLine("app.kv> |").String()
+		if _, left, _ := invoke(t, "", archive, "list", "-v"); left != "a\tarchived\n" {
+			t.Errorf("the archive after %s = %q, want it unchanged:\n%s", command, left, screen)
+		}
+	}
+}
+
 func TestPipeReadsListedDatabase(t *testing.T) {
 	term, _, _ := shellBesideArchive(t)
 	term.Finish("list -d archive.kv | xargs kvsh get\r")
@@ -47,7 +58,7 @@ func TestPipeReadsListedDatabase(t *testing.T) {
 
 func TestPipeUndoesLoggedRevision(t *testing.T) {
 	term, _, archive := shellBesideArchive(t)
-	term.Finish("log -d archive.kv --oneline -n1 | cut -f1 | xargs kvsh undo --rev\r")
+	term.Finish("log -d archive.kv --oneline -n1 | cut -f1 | xargs kvsh -d archive.kv undo --rev\r")
 	screen := term.WaitLine("app.kv> |").String()
 	if _, left, _ := invoke(t, "", archive, "list"); left != "" {
 		t.Errorf("the archived keys after the undo = %q, want none:\n%s", left, screen)

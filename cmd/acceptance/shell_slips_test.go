@@ -14,6 +14,7 @@ func TestSemicolonInsideValueRunsNothing(t *testing.T) {
 		"set columns id;count;hunter2",
 		"set cookie id=1; token=hunter2",
 		"set point 1;-2",
+		"set note milk; hunter2",
 	} {
 		got := strings.Replace(atPrompt(t, "mem:", typed, "count"), typed, "", 1)
 		if !strings.Contains(got, "single quotes") || strings.Contains(got, "hunter2") || !strings.HasSuffix(got, "\n0\n") {
@@ -24,7 +25,7 @@ func TestSemicolonInsideValueRunsNothing(t *testing.T) {
 
 func TestSemicolonSeparatesCommands(t *testing.T) {
 	for _, rest := range []string{
-		"", ";", " typo", "get a", "GET a", "ls", "hget a b", "-q get a", "#note", "!true", "kvsh", "clear", ".tables", `\dt`, "exit",
+		"", ";", " get a", "get a", "GET a", "ls", "hget a b", "-q get a", "#note", "!true", "kvsh", "clear", ".tables", `\dt`, "exit",
 	} {
 		if got := atPrompt(t, "mem:", "set a 1;"+rest); !strings.Contains(got, "OK rev 1") {
 			t.Errorf("set a 1;%s has not set the key:\n%s", rest, got)

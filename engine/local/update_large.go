@@ -85,6 +85,14 @@ func (db *DB) UpdateLarge(
 	return u.load.result, nil
 }
 
+type rewriteKey struct{}
+
+// WithRewrite returns a context in which UpdateLarge also writes the keys that already have their
+// new value and expiry, as Update does. It counts them as changed.
+func WithRewrite(ctx context.Context) context.Context {
+	return context.WithValue(ctx, rewriteKey{}, true)
+}
+
 // A largeUpdate holds the prepared writes of one call of UpdateLarge.
 type largeUpdate struct {
 	db      *DB
@@ -98,7 +106,7 @@ type largeUpdate struct {
 // prepare computes the writes from the state that core reads. They replace the writes of an earlier call.
 func (u *largeUpdate) prepare(ctx context.Context, core *txCore) (err error) {
 	u.discard()
-	u.load = loader{db: u.db, replaceCheck: engine.ReplaceCheckOf(ctx)}
+	u.load = loader{db: u.db, replaceCheck: engine.ReplaceCheckOf(ctx), rewrites: ctx.Value(rewriteKey{}) != nil}
 	memory := u.db.opts.sizes.loadMemory / 2 // compute may have a sorter of its own
 	if err := u.load.openSorter(memory); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"context"
 	"fmt"
 	"iter"
 	"path/filepath"
@@ -73,6 +74,36 @@ func TestLargeUndoBesideUnrelatedWrite(t *testing.T) {
 		got, _, err := fixture.Dump(db, engine.Newest)
 		if d := fixture.Differ(got, c.want); err != nil || d != "" {
 			t.Errorf("after Undo(%+v): %v %s", c.o, err, d)
+		}
+	}
+}
+
+// UpdateLarge skips a write that changes nothing, unless its context comes from WithRewrite.
+func TestUpdateLargeWithRewrite(t *testing.T) {
+	for _, keys := range []int64{1, 1000} { // as a record, and as tables
+		db := openTest(t, filepath.Join(fixture.Dir(t), "a.kv"), Options{sizes: lawSizes})
+		compute := func(engine.Tx) iter.Seq2[engine.Write, error] {
+			return func(yield func(engine.Write, error) bool) {
+				for i := int64(0); i < keys && yield(engine.Write{Key: fmt.Sprint(i), Value: []byte("v")}, nil); i++ {
+				}
+			}
+		}
+		for _, step := range []struct {
+			ctx  context.Context
+			want engine.LoadResult
+		}{
+			{WithRewrite(t.Context()), engine.LoadResult{Rev: 1, Added: keys}},
+			{t.Context(), engine.LoadResult{Rev: 1, Same: keys}},
+			{WithRewrite(t.Context()), engine.LoadResult{Rev: 2, Changed: keys}},
+		} {
+			var got engine.LoadResult
+			err := db.View(step.ctx, func(read engine.Tx) (err error) {
+				got, err = db.UpdateLarge(step.ctx, read, compute, func(_, _ string) bool { return true })
+				return err
+			})
+			if err != nil || got != step.want {
+				t.Errorf("UpdateLarge() = %+v, %v, want %+v", got, err, step.want)
+			}
 		}
 	}
 }

@@ -74,7 +74,8 @@ type Script struct {
 	in         *bufio.Reader
 	current    source
 	text       strings.Builder // the lines of the current source that have been read so far
-	lines      int             // the number of newlines in text
+	lines      int             // the number of line ends in text
+	hasLF      bool            // a line has ended in LF; see lineLength
 	commands   []Command       // the commands of the current source
 	words      [8]Word         // backing array for the words of commands
 	next       int             // the index in commands of the command that Next returns next
@@ -97,18 +98,36 @@ func (s *Script) Next() (ScriptCommand, error) {
 	for {
 		if s.next < len(s.commands) {
 			s.next++
-			return ScriptCommand{Command: s.commands[s.next-1], source: s.current}, nil
+			return s.CommandOfLine(s.next - 1), nil
 		}
 		if err := s.pendingErr; err != nil {
 			s.pendingErr = nil
 			return ScriptCommand{source: s.current}, err
 		}
 		if s.readErr != nil {
+			s.commands = nil
 			return ScriptCommand{}, io.EOF
 		}
 		s.loadCommands()
 	}
 }
+
+// NewLine returns all commands of a line if Next has just returned the first of them, and otherwise
+// nil. They are valid until the next call of Next.
+func (s *Script) NewLine() []Command {
+	if s.next != 1 {
+		return nil
+	}
+	return s.commands
+}
+
+// CommandOfLine returns the command with index i in the result of NewLine.
+func (s *Script) CommandOfLine(i int) ScriptCommand {
+	return ScriptCommand{Command: s.commands[i], source: s.current}
+}
+
+// SkipLine drops the commands of the current line that Next has not returned yet.
+func (s *Script) SkipLine() { s.next = len(s.commands) }
 
 // loadCommands reads a line, and further ones while a quote or JSON is open, and splits it into commands.
 func (s *Script) loadCommands() {
@@ -138,28 +157,70 @@ func (s *Script) loadCommands() {
 	}
 }
 
-// readLine appends the next line, with its newline, to s.text. It reports whether it has read
+// readLine appends the next line, with its line end, to s.text. It reports whether it has read
 // anything, and leaves an error in s.readErr.
 func (s *Script) readLine() bool {
 	before := s.text.Len()
 	for s.readErr == nil {
-		part, err := s.in.ReadSlice('\n')
-		isStartOfScript := s.current.line == 1 && s.lines == 0 && s.text.Len() == 0
-		if isStartOfScript { // editors on Windows begin a file with a byte order mark
-			part = bytes.TrimPrefix(part, []byte("\ufeff"))
+		if _, s.readErr = s.in.Peek(1); s.readErr != nil {
+			break
 		}
-		s.text.Write(part)
+		isStartOfScript := s.current.line == 1 && s.lines == 0 && s.text.Len() == 0
+		if isStartOfScript {
+			s.readErr = s.skipByteOrderMark()
+		}
+
+		buffered, _ := s.in.Peek(s.in.Buffered())
+		length, isComplete := s.lineLength(buffered)
+		s.text.Write(buffered[:length])
+		_, _ = s.in.Discard(length) // These bytes are buffered, so it cannot fail.
 		switch {
 		case s.text.Len() > maxLineBytes:
 			s.readErr = errLineTooLong
-		case err == nil:
+		case isComplete:
 			s.lines++
 			return true
-		case err != bufio.ErrBufferFull:
-			s.readErr = err
 		}
 	}
 	return s.text.Len() > before
+}
+
+// skipByteOrderMark skips the mark with which editors on Windows begin a file. At least one byte
+// must be buffered. It waits for further bytes only if that one may begin the mark.
+func (s *Script) skipByteOrderMark() error {
+	const mark = "\ufeff"
+	if first, _ := s.in.Peek(1); first[0] != mark[0] {
+		return nil
+	}
+	start, err := s.in.Peek(len(mark))
+	if string(start) == mark {
+		_, err = s.in.Discard(len(mark))
+	}
+	return err
+}
+
+// lineLength returns the length of the first line of text, with its line end. If the line is not
+// complete, that is all of text.
+//
+// A line ends in LF, CRLF or CR alone. Once a line has ended in LF, a CR alone is more likely to be
+// part of a value that lacks quotes. It then stays within its line, where it separates commands as
+// a semicolon does, so that the caller can reject the whole line.
+func (s *Script) lineLength(text []byte) (length int, isComplete bool) {
+	var end int
+	if s.hasLF {
+		end = bytes.IndexByte(text, '\n')
+	} else {
+		end = bytes.IndexAny(text, "\r\n")
+	}
+	if end < 0 {
+		return len(text), false
+	}
+
+	if bytes.HasPrefix(text[end:], []byte("\r\n")) {
+		end++
+	}
+	s.hasLF = text[end] == '\n'
+	return end + 1, true
 }
 
 // A restReader reads the source of a splitter from an offset on, for the JSON decoder. At the end

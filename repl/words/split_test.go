@@ -29,7 +29,8 @@ func TestSplit(t *testing.T) {
 		{"get a", [][]string{{"get", "a"}}},
 		{"get a\n", [][]string{{"get", "a"}}},
 		{"get a\r\nget b\r\n", [][]string{{"get", "a"}, {"get", "b"}}},
-		{"set k a\rb", [][]string{{"set", "k", "a\rb"}}},
+		{"get a\r# remark\rget b\r\r\n", [][]string{{"get", "a"}, {"get", "b"}}},
+		{"set k 'a\rb'", [][]string{{"set", "k", "a\rb"}}},
 		{"a;b;;c", [][]string{{"a"}, {"b"}, {"c"}}},
 		{"# all of it", nil},
 		{"a # rest; b\nc", [][]string{{"a"}, {"c"}}},
@@ -236,7 +237,7 @@ func FuzzSplitQuoted(f *testing.F) {
 // No text makes Split panic or name a place outside of it, a script reader finds
 // the same commands line by line, and what a script takes the shell takes alike.
 func FuzzScriptIsSplit(f *testing.F) {
-	for _, s := range []string{"a b\nc", "'a\nb' c\n\"\\\"\n\"", "# '\nx", "a;b\r\n", "\"\\", "a |b", "a >b", "a &", "a b&|>", "a {\n\"x\": [1]\n}b '\n'", "a {\"it's\":1}#", "a {\nb [1", "! a", "!a '\nb'"} {
+	for _, s := range []string{"a b\nc", "'a\nb' c\n\"\\\"\n\"", "# '\nx", "a;b\r\n", "a\r#'\r'b\r'\rc\nd\re", "\"\\", "a |b", "a >b", "a &", "a b&|>", "a {\n\"x\": [1]\n}b '\n'", "a {\"it's\":1}#", "a {\nb [1", "! a", "!a '\nb'"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, src string) {

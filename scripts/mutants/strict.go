@@ -81,7 +81,7 @@ var strictMutants = []mutant{
 	},
 	{
 		name: "strict: a no ends its group", promise: "a script ends where it says", file: "cmd/internal/shell/queue.go",
-		old: `!exit.IsPlainAnswer(line.err)`, new: `!exit.IsAnswer(line.err)`,
+		old: `!exit.IsPlainAnswer(line.err)`, new: `exit.Status(line.err) != exit.No`,
 		tests: "^TestScripts$/^strict_no$",
 	},
 	{

@@ -125,17 +125,27 @@ func EndingSignal(err error) syscall.Signal {
 
 // IsAnswer reports whether err is a negative answer, such as a missing key, rather than a failure.
 // A script normally continues after a negative answer; see IsPlainAnswer.
-func IsAnswer(err error) bool { return Status(err) == No }
+//
+// An error with status 1 is an answer, unless it comes from Failure or from a program, or says that
+// a revision is unavailable.
+func IsAnswer(err error) bool {
+	if Status(err) != No {
+		return false
+	}
+	lacksRevision := errors.Is(err, engine.ErrNotYet) || errors.Is(err, engine.ErrHistoryGone)
+	return !lacksRevision && FindError(err, func(e *Error) bool { return e.isFailure }) == nil
+}
 
 // Outranks reports whether the error of a later step, such as flushing the output, replaces the
-// result of a command. A failure outranks a negative answer, but not an earlier failure. A closed
-// pipe leaves an answer alone, because the reader has seen enough: diff | head exits with 1.
+// result of a command. It replaces a success. A caller may accept status 1, so any other status
+// replaces that too, except for a closed pipe, whose reader has seen enough: diff | head exits
+// with 1.
 func Outranks(later, result error) bool {
 	if later == nil {
 		return false
 	}
-	isFailure := !IsAnswer(later) && Status(later) != ClosedPipe
-	return result == nil || (IsAnswer(result) && isFailure)
+	isSerious := Status(later) != No && Status(later) != ClosedPipe
+	return result == nil || (Status(result) == No && isSerious)
 }
 
 // Outcome returns the result of a command, or the error of a later step if that outranks it.
@@ -155,7 +165,8 @@ func OfProgram(status syscall.WaitStatus) error {
 	if code == 0 {
 		return nil
 	}
-	return &Error{Code: code, Msg: fmt.Sprintf("exit status %d", code), reported: true, exited: status.Exited()}
+	text := fmt.Sprintf("exit status %d", code)
+	return &Error{Code: code, Msg: text, isFailure: true, reported: true, exited: status.Exited()}
 }
 
 // CannotRun returns the error for a program that could not be started.

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"errors"
 	"io"
 	"os"
 	"sync"
@@ -50,26 +51,51 @@ func isComplete(f *os.File) bool {
 	return err == nil && pipe[0].Revents&unix.POLLHUP != 0
 }
 
-// mayRunAgain reports whether the scripts are self-contained, and can meet a conflict because they write.
-func (r *Runner) mayRunAgain(s *session.Session, scripts []session.Script) bool {
+// A containment says how far the scripts of --atomic are independent of the world around them.
+type containment uint8
+
+const (
+	// notContained scripts may wait for a reaction to their output, or rely on its being printed
+	// before the commit. Scripts that only read count as such too, because they have nothing to
+	// roll back.
+	notContained containment = iota
+
+	// containedButForPrograms is like selfContained, except that a write runs a program, as edit
+	// does. The output can be held, but the program must not run twice.
+	containedButForPrograms
+
+	selfContained
+)
+
+// containmentOf reads the scripts to find their containment.
+func (r *Runner) containmentOf(s *session.Session, scripts []session.Script) containment {
 	check := containmentCheck{s: s, allCommands: sync.OnceValue(func() *cobra.Command { return r.Tree(s, nil) })}
 	for _, sc := range scripts {
 		if !check.script(sc, 0) {
-			return false
+			return notContained
 		}
 	}
-	return check.writes
+
+	switch {
+	case check.runsPrograms:
+		return containedButForPrograms
+	case check.writes:
+		return selfContained
+	}
+	return notContained
 }
 
-// A containmentCheck reads scripts without running them.
+// A containmentCheck reads scripts without running them. A line that can only fail, because of its
+// syntax or an unknown command, has no effect, and so counts as self-contained.
 type containmentCheck struct {
-	s           *session.Session
-	allCommands func() *cobra.Command
-	writes      bool // one of the lines so far can write
+	s            *session.Session
+	allCommands  func() *cobra.Command
+	writes       bool // one of the lines so far can write
+	runsPrograms bool // one of them writes with the help of a program
 }
 
-// script reports whether all lines of a script are self-contained. depth is the nesting of .read.
-// It returns false for a script that cannot be read or has a syntax error.
+// script reports whether all lines of a script are self-contained, apart from programs. depth is
+// the nesting of .read. It returns false for a script that cannot be read.
 func (c *containmentCheck) script(sc session.Script, depth int) bool {
 	if depth > maxReadDepth || (sc.File && !cmdline.CanReadAgain(sc.Name)) {
 		return false
@@ -83,6 +109,9 @@ func (c *containmentCheck) script(sc session.Script, depth int) bool {
 	var line []string
 	for text := words.NewScript(name, in); ; {
 		command, err := text.Next()
+		if _, isSyntaxError := errors.AsType[*words.SyntaxError](err); isSyntaxError {
+			continue
+		}
 		if err != nil {
 			return err == io.EOF
 		}
@@ -93,14 +122,24 @@ func (c *containmentCheck) script(sc session.Script, depth int) bool {
 	}
 }
 
-// line reports whether one command is self-contained, and updates c.writes.
+// line reports whether one command is self-contained, apart from programs, and updates the fields
+// of c.
 func (c *containmentCheck) line(line []string, depth int) bool {
 	if IsDotCommand(line) {
 		d := findDotCommand(line[0])
 		if d != nil && d.run == nil && len(line) == 2 { // The line is .read FILE.
 			return c.script(session.Script{Name: line[1], File: true}, depth+1)
 		}
-		return d != nil && d.selfContained
+		return d == nil || d.selfContained
+	}
+
+	spec := cmdline.Lookup(commandWord(line))
+	switch {
+	case spec == nil:
+		return true
+	case spec.Writes && spec.Program != cmdline.NoProgram:
+		c.runsPrograms = true
+		return true
 	}
 	contained, writes := cmdline.IsSelfContained(line, c.allCommands)
 	c.writes = c.writes || writes

@@ -36,12 +36,6 @@ func (r *Runner) preparePipe(s *session.Session, args []string, program string) 
 		return nil
 	}
 	s.PipeDB = s.Database(other)
-
-	// Keys and records can be meant for either database. The revisions of log and the patch of diff
-	// belong to the database that they come from.
-	if !slices.Contains([]string{"list", "export", "grep", "get"}, line.Spec().Name) {
-		return nil
-	}
 	return r.checkPipeDatabase(s, program, s.PipeDB)
 }
 

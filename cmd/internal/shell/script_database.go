@@ -24,10 +24,9 @@ import (
 // The failed line may be malformed, so the functions here recognize these commands loosely, without
 // parsing their flags.
 
-// guardLaterLines is called when c has failed with err under --keep-going. It returns the error to
-// report.
-func guardLaterLines(s *session.Session, c words.ScriptCommand, err error) error {
-	commands := failedCommands(c)
+// guardLaterLines is called when commands have failed with err under --keep-going. It returns the
+// error to report.
+func guardLaterLines(s *session.Session, commands [][]string, err error) error {
 	if slices.ContainsFunc(commands, isSetFamily) {
 		s.Settings.IsFamilyStale = true
 	}
@@ -44,15 +43,15 @@ func guardLaterLines(s *session.Session, c words.ScriptCommand, err error) error
 	return err
 }
 
-// failedCommands returns the words of c as a list of one command. After a syntax error, c has no
-// words. It then splits the skipped text into commands roughly, treating quotes as spaces. Each
-// returned command has at least one word.
-func failedCommands(c words.ScriptCommand) (commands [][]string) {
-	if len(c.Words) > 0 {
+// failedCommands returns the words of c as a list of one command. If the whole line of c was
+// skipped, as after a syntax error, it splits that text into commands roughly, treating quotes as
+// spaces. Each returned command has at least one word.
+func failedCommands(c words.ScriptCommand, isLineSkipped bool) (commands [][]string) {
+	if !isLineSkipped {
 		return [][]string{c.Texts(nil)}
 	}
 
-	endsCommand := func(r rune) bool { return r == ';' || r == '\n' }
+	endsCommand := func(r rune) bool { return r == ';' || r == '\n' || r == '\r' }
 	endsWord := func(r rune) bool { return unicode.IsSpace(r) || r == '"' || r == '\'' }
 	for command := range strings.FieldsFuncSeq(c.Source(), endsCommand) {
 		if line := strings.FieldsFunc(command, endsWord); len(line) > 0 {

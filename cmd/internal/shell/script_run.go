@@ -1,8 +1,10 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -20,7 +22,8 @@ import (
 //
 //   - An answer is a "no", such as a missing key. The script goes on, unless the answer discards
 //     its transaction. In strict mode, exit.StrictNo turns an answer into a failure.
-//   - A failure is any other error. The script ends, unless --keep-going is set.
+//   - A failure is any other error: the command could not do its work. The script ends, as with
+//     sh -e, unless --keep-going is set.
 //
 // Either is printed at once, except for a failure after the context or the output has ended. A
 // printed failure is passed up as exit.Reported, which keeps its status but is not printed again.
@@ -30,21 +33,13 @@ type scriptRun struct {
 	conflict   error // The conflict that a transaction was lost to.
 	answer     error // The latest answer, unless a command has succeeded since.
 
-	// These fields serve a note at the end of the scripts, since the lines after a cp or mv may
-	// rely on its success. failedTransfer names the first cp or mv that found no key, with its
-	// position. wentOn says that another command has run after it, and strictWouldEnd that strict
-	// mode would have stopped the script there.
-	failedTransfer string
-	wentOn         bool
-	strictWouldEnd bool
-
 	// words holds the words of the current command. Its memory is reused for the next one.
 	words []string
 }
 
-// result returns the first failure. A "no" that strict mode has turned into a failure gives way to
-// a later failure of another kind. Without a failure, result returns "no" if that was the answer of
-// the last command or a transaction was lost.
+// result returns the first failure. One with status 1 gives way to a later failure with another
+// status. Without a failure, result returns "no" if that was the answer of the last command or a
+// transaction was lost.
 func (run *scriptRun) result() error {
 	switch {
 	case run.firstError != nil:
@@ -58,8 +53,9 @@ func (run *scriptRun) result() error {
 }
 
 // script runs one script. It returns only an error that ends all scripts. With --keep-going, that
-// is a script that cannot be opened, the end of the context or of the output, or an error for which
-// exit.EndsScript holds, such as a discarded transaction.
+// is a script that cannot be opened, the end of the context or of the output, a malformed value that
+// may have further lines, or an error for which exit.EndsScript holds, such as a discarded
+// transaction.
 func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Script, run *scriptRun) error {
 	name, in, err := openScript(ctx, s, sc)
 	if err != nil {
@@ -74,7 +70,8 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 	for {
 		c, readErr := commands.Next()
 		run.words = c.Texts(run.words[:0])
-		if readErr == nil {
+		unknown, hasUnknown := r.findUnknownCommand(s, commands)
+		if readErr == nil && !hasUnknown {
 			isQueued := queue.add(c, run.words)
 			if isQueued {
 				continue
@@ -90,16 +87,22 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 		}
 
 		var lineErr error
-		if readErr != nil {
+		switch {
+		case readErr != nil:
 			lineErr = cmdline.ExplainSQL(readErr)
-		} else {
+		case hasUnknown:
+			commands.SkipLine()
+			c = unknown
+			lineErr = r.rejectLine(ctx, s, c)
+		default:
 			lineErr = r.scriptCommand(ctx, s, c, run.words)
 		}
 		if errors.Is(lineErr, ErrQuit) {
 			return nil
 		}
 		if lineErr != nil && s.Settings.KeepGoing {
-			lineErr = guardLaterLines(s, c, lineErr)
+			isLineSkipped := readErr != nil || hasUnknown
+			lineErr = guardLaterLines(s, failedCommands(c, isLineSkipped), lineErr)
 		}
 		if err := endLine(ctx, s, c, lineErr, run); err != nil {
 			return err
@@ -125,33 +128,68 @@ func (r *Runner) scriptCommand(ctx context.Context, s *session.Session, c words.
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := r.parsedLine(ctx, s, line, &c.Command); err != nil {
-		return r.explainCutValue(s, c, err)
-	}
-	return nil
+	return r.parsedLine(ctx, s, line, &c.Command)
 }
 
-// explainCutValue replaces the error of c if c is really the rest of a value that an unquoted
-// semicolon has cut, as in set dsn Server=db;Database=shop. By then the set has run, with the first
-// part of the value.
-func (r *Runner) explainCutValue(s *session.Session, c words.ScriptCommand, err error) error {
-	if exit.Status(err) != exit.Usage || !r.isRestOfWord(s, c.Source(), c.Command) {
-		return err
+// findUnknownCommand checks the names of the commands of a line, before the first one runs. An
+// unknown name may be the rest of a value that an unquoted semicolon has cut, as in
+// set dsn Server=db;Database=shop, and the first part of that value must not be stored. With
+// --keep-going, only such a name counts, and any other fails when its turn comes.
+func (r *Runner) findUnknownCommand(s *session.Session, script *words.Script) (unknown words.ScriptCommand, ok bool) {
+	line := script.NewLine()
+	if len(line) < 2 {
+		return unknown, false // A single command reports its own name.
 	}
-	before := strings.ReplaceAll(c.Source()[:c.Words[0].Start], ";", " ")
-	if !slices.ContainsFunc(strings.Fields(before), cmdline.StoresValues) {
-		return err
+	for i, c := range line {
+		if r.namesCommand(s, c) {
+			continue
+		}
+		unknown = script.CommandOfLine(i)
+		if !s.Settings.KeepGoing || (i > 0 && mayBeRestOfValue(unknown.Source(), line[i-1], c)) {
+			return unknown, true
+		}
+	}
+	return words.ScriptCommand{}, false
+}
+
+// mayBeRestOfValue reports whether c may be a part of the last word of the previous command.
+func mayBeRestOfValue(source string, previous, c words.Command) bool {
+	return isJoinedBySemicolon(source, c.Words[0]) || followsBareValue(source, previous, c) || words.LeavesValueOpen(source)
+}
+
+// namesCommand reports whether c names a command or a dot command, or asks for help.
+func (r *Runner) namesCommand(s *session.Session, c words.Command) bool {
+	name := c.Words[0].Text
+	if !strings.HasPrefix(name, "-") {
+		return cmdline.IsCommand(name) || findDotCommand(name) != nil
 	}
 
-	hint := r.nearCommand(s, c.Command) + "if the ';' is part of a value, the value was cut there, and needs quotes"
-	return exit.Usagef("unknown command after ';'").WithHint(hint)
+	args := c.Texts(nil)
+	root := r.Tree(s, args)
+	line := cmdline.Parse(root, args)
+	return cmdline.IsCommand(cmdline.CommandWord(root, args)) || hasFlag(&line, args, "help")
+}
+
+// rejectLine returns the error for a line in which c names no command.
+func (r *Runner) rejectLine(ctx context.Context, s *session.Session, c words.ScriptCommand) error {
+	const outcome = "nothing on this line was run"
+
+	// Do not show the rest of a value, which may hold a password.
+	before := strings.ReplaceAll(c.Source()[:c.Words[0].Start], ";", " ")
+	if r.isRestOfWord(s, c.Source(), c.Command) && slices.ContainsFunc(strings.Fields(before), cmdline.StoresValues) {
+		hint := r.nearCommand(s, c.Command) + "if the ';' is part of a value, put the value in single quotes"
+		return exit.Usagef("unknown command after ';'; %s", outcome).WithHint(hint)
+	}
+
+	// Running an unknown command has no effect, and yields the error with the best hint.
+	err := cmp.Or(r.scriptCommand(ctx, s, c, c.Texts(nil)), error(exit.Usagef("unknown command")))
+	return fmt.Errorf("%w; %s", err, outcome)
 }
 
 // endLine records the outcome of a command, and reports its error or a syntax error. It returns nil
 // if the script continues.
 func endLine(ctx context.Context, s *session.Session, c words.ScriptCommand, err error, run *scriptRun) error {
 	s.RestartPaging()
-	run.wentOn = run.failedTransfer != ""
 	if err == nil {
 		run.answer = nil
 		return nil
@@ -171,15 +209,24 @@ func endLine(ctx context.Context, s *session.Session, c words.ScriptCommand, err
 
 	switch {
 	case isPlainAnswer:
-		run.recordAnswer(c, err)
+		run.recordAnswer(err)
 		return nil
-	case s.Settings.KeepGoing && !exit.EndsScript(err):
-		// A caller may accept the status of a strict "no", so that must not hide a later error.
+	case s.Settings.KeepGoing && !exit.EndsScript(err) && !mayContinueOnNextLine(c, err):
+		// A caller may accept status 1, so that must not hide a later error.
 		run.firstError = exit.Outcome(run.firstError, err)
 		return nil
 	}
 	abandonScript(s, err)
 	return exit.Reported(err)
+}
+
+// mayContinueOnNextLine reports whether c was rejected in the middle of a value. The lines after it
+// may then be the rest of that value, and must not run as commands.
+func mayContinueOnNextLine(c words.ScriptCommand, err error) bool {
+	if syntax, ok := errors.AsType[*words.SyntaxError](err); ok && syntax.Open {
+		return false // The value has taken all remaining lines.
+	}
+	return exit.Status(err) == exit.Usage && words.LeavesValueOpen(c.Source())
 }
 
 // endsAllScripts reports whether the output or the context has ended, so that not even --keep-going
@@ -208,26 +255,12 @@ func abandonScript(s *session.Session, err error) {
 	}
 }
 
-// recordAnswer records that the answer of c was "no".
-func (run *scriptRun) recordAnswer(c words.ScriptCommand, answer error) {
+// recordAnswer records that the answer of a command was "no".
+func (run *scriptRun) recordAnswer(answer error) {
 	run.answer = answer
 	if errors.Is(answer, engine.ErrConflict) {
 		run.conflict = answer
-		return
 	}
-	if run.failedTransfer == "" {
-		run.failedTransfer = describeTransfer(c)
-		run.strictWouldEnd = !exit.IsEmptySelection(answer)
-	}
-}
-
-// describeTransfer returns the name and the position of c if it is a cp or mv, and otherwise "".
-func describeTransfer(c words.ScriptCommand) string {
-	name := commandWord(c.Texts(nil))
-	if spec := cmdline.Lookup(name); spec == nil || !spec.TransfersKeys {
-		return ""
-	}
-	return name + " at " + c.Position().String()
 }
 
 // maxReadDepth limits how deeply .read can be nested, so that a file that reads itself is an error.

@@ -20,10 +20,10 @@ import (
 // command that is meant for sh.
 
 // acceptSemicolons reports whether a typed input may run. It prints an error if a semicolon has cut
-// a word, as in set dsn Server=db;Database=shop. It does not show the word, which may hold a
-// password.
+// a word or a value, as in set dsn Server=db;Database=shop. It does not show the rest, which may
+// hold a password.
 func (r *Runner) acceptSemicolons(s *session.Session, source string, commands []words.Command) bool {
-	i := slices.IndexFunc(commands, func(c words.Command) bool { return r.isRestOfWord(s, source, c) })
+	i := r.indexOfRest(s, source, commands)
 	if i < 0 {
 		return true
 	}
@@ -35,6 +35,26 @@ func (r *Runner) acceptSemicolons(s *session.Session, source string, commands []
 	}
 	s.Report(err.WithHint(r.nearCommand(s, commands[i]) + "if it is data, put the value in single quotes"))
 	return false
+}
+
+// indexOfRest returns the index of the first of the commands that is probably the rest of a word or
+// of a value before a semicolon, or -1.
+func (r *Runner) indexOfRest(s *session.Session, source string, commands []words.Command) int {
+	for i, c := range commands {
+		mayContinueValue := i > 0 && followsBareValue(source, commands[i-1], c)
+		if r.isRestOfWord(s, source, c) || (mayContinueValue && r.isUnknownAtPrompt(s, c)) {
+			return i
+		}
+	}
+	return -1
+}
+
+// followsBareValue reports whether c is on the same line as the previous command, which stores a
+// value and ends in a word without quotes.
+func followsBareValue(source string, previous, c words.Command) bool {
+	last := previous.Words[len(previous.Words)-1]
+	isOnSameLine := !strings.Contains(source[last.End:c.Words[0].Start], "\n")
+	return isOnSameLine && !last.Quoted && cmdline.StoresValues(previous.Words[0].Text)
 }
 
 // nearCommand returns the start of a hint that names the command which the first word of c
@@ -49,8 +69,12 @@ func (r *Runner) nearCommand(s *session.Session, c words.Command) string {
 // isRestOfWord reports whether c is not a command, and only semicolons separate it from the
 // unquoted word before it.
 func (r *Runner) isRestOfWord(s *session.Session, source string, c words.Command) bool {
-	isForSh := c.Redirect == words.ToSh || c.IsFromSh()
-	if isForSh || !isJoinedBySemicolon(source, c.Words[0]) {
+	return isJoinedBySemicolon(source, c.Words[0]) && r.isUnknownAtPrompt(s, c)
+}
+
+// isUnknownAtPrompt reports whether the first word of c means nothing at the prompt.
+func (r *Runner) isUnknownAtPrompt(s *session.Session, c words.Command) bool {
+	if c.Redirect == words.ToSh || c.IsFromSh() {
 		return false
 	}
 
