@@ -57,7 +57,7 @@ func (m *routeModel) beginOrEnd() {
 	switch {
 	case m.txDB == "":
 		db := m.maybe(m.databases...)
-		m.add("begin", quotedFlag("db", db), quotedFlag("cf", m.maybe(routedFamilies...)), m.maybe("-y"))
+		m.add("begin", quotedFlag("db", db), m.maybe("-y"))
 		m.txDB, m.beforeTx = cmp.Or(db, m.databases[0]), maps.Clone(m.keys)
 	case m.r.IntN(3) == 0:
 		m.add("rollback")

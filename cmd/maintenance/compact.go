@@ -77,8 +77,8 @@ no longer reach the removed history. Snapshots and copies are not affected.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var o local.CompactOptions
 			if c.Flags().Changed("keep") {
-				if c.Flags().Changed("cf") && families.AffectsOthers(c, s) {
-					return exit.Usagef("--keep removes the history of all column families, not just the one given with --cf")
+				if err := families.CheckFlag(c, s, "--keep removes the history of"); err != nil {
+					return err
 				}
 				o.Keep = &keep.span
 			}

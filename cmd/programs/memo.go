@@ -1,6 +1,7 @@
 package programs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +43,6 @@ var MemoSpec = cmdline.Spec{
 		exit.NotExecutable: "CMD is not executable",
 		exit.NoProgram:     "CMD not found",
 	},
-	Ignores:      []cmdline.Ignored{{Flag: "dry-run", Instead: "memo stores nothing, but runs CMD unless its output is cached"}},
 	PassesStatus: true,
 	Writes:       true,
 	Build:        newMemo,
@@ -102,6 +102,9 @@ func (m *memo) printOutput(ctx context.Context) error {
 
 	cached, err := m.readCache(ctx)
 	isMiss := errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrNoDatabase)
+	if isMiss && m.s.Settings.DryRun {
+		return m.previewRun()
+	}
 	hasRun := false
 	if isMiss {
 		hasRun, cached, err = m.runOrAwait(ctx)
@@ -111,6 +114,15 @@ func (m *memo) printOutput(ctx context.Context) error {
 	}
 	_, err = m.s.Data.Write(cached)
 	return err
+}
+
+// previewRun stands in for runOrAwait in a dry run.
+func (m *memo) previewRun() error {
+	if err := cmp.Or(m.s.DB.CheckWritable(), m.s.DB.CheckStrict()); err != nil {
+		return err
+	}
+	m.s.NoteWouldRun(m.program, "and cache its output in "+quote.Word(m.key))
+	return nil
 }
 
 // readCache returns the output of an earlier run, or engine.ErrNotFound. It fails if the key holds
@@ -133,7 +145,6 @@ func (m *memo) readCache(ctx context.Context) (output []byte, err error) {
 
 // runOrAwait runs the program under a lock, and so prints its output. If another process has filled
 // the cache by the time the lock is free, it returns that output instead, and hasRun is false.
-// A dry run takes no lock.
 func (m *memo) runOrAwait(ctx context.Context) (hasRun bool, cached []byte, err error) {
 	if _, err := m.s.DB.Open(dbconn.ToWrite); err != nil {
 		return false, nil, err
@@ -147,9 +158,6 @@ func (m *memo) runOrAwait(ctx context.Context) (hasRun bool, cached []byte, err 
 	}
 	defer unreadable.Close()
 	command := child.Command{Words: m.program, Stdin: unreadable}
-	if m.s.Settings.DryRun {
-		return true, nil, m.runAndCache(ctx, command)
-	}
 
 	lock, err := m.lockKey(ctx)
 	if err != nil {
@@ -196,11 +204,11 @@ func (m *memo) runAndCache(ctx context.Context, command child.Command) error {
 	command.Stdout = stdout
 	restoreBefore := m.s.LastRestore()
 	err := m.s.RunProgram(ctx, command)
-	// The user has probably piped input to memo, and expected CMD to read it.
-	if m.isStdinPipe() && len(stdout.recorded) == 0 {
-		m.s.Note("memo: CMD cannot read stdin")
-	}
 	if err != nil {
+		// The user has probably piped input to memo, and expected CMD to read it.
+		if m.isStdinPipe() && len(stdout.recorded) == 0 {
+			m.s.Note("memo: CMD cannot read stdin")
+		}
 		return err
 	}
 
@@ -208,7 +216,7 @@ func (m *memo) runAndCache(ctx context.Context, command child.Command) error {
 		m.s.Note("memo: the output was not cached: " + exit.Message(err))
 		return nil
 	}
-	if !m.s.Settings.DryRun && m.s.LastRestore().IsNewSince(restoreBefore) {
+	if m.s.LastRestore().IsNewSince(restoreBefore) {
 		m.warnOfRestore()
 	}
 	return nil

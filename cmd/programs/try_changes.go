@@ -5,19 +5,20 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"kvsh/cmd/internal/changes"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/edits"
 	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/families"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/manifest"
+	"kvsh/engine/setting"
 	"kvsh/format"
 	"kvsh/format/secret"
 )
@@ -31,7 +32,8 @@ import (
 //	savePatch    after a conflict, saves the other changes to a file
 //
 // A change conflicts if the key in the real database is no longer in the state from which CMD
-// started; see edits.Apply. After a conflict, nothing is applied.
+// started; see edits.Apply. So does a key that CMD has read by name, if its value or expiry has
+// changed; see staleReads. After a conflict, nothing is applied.
 
 // A changeWalk calls a function for each change that CMD has made, with its column family.
 type changeWalk func(func(family string, d history.Difference) error) error
@@ -61,13 +63,19 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 	if err != nil {
 		return err
 	}
+	if err := t.checkSettings(ctx); err != nil {
+		return err
+	}
 	if shown.count == 0 {
 		s.Note("nothing changed")
 		noteDirectWrites(ctx, s, before.Rev())
 		return nil
 	}
 
-	shown.outside.Warn(s, "CMD has changed")
+	if shown.outside != "" {
+		return exit.Refusedf("CMD has changed %s outside the selected column family, so nothing was applied", shown.outside).
+			WithHint("CMD does not inherit the column family; give --cf to the kvsh commands in CMD, or run .set cf '' before try")
+	}
 	if s.IsByAnother(lastCommit) && !s.Settings.DryRun {
 		s.Note("the changes will be logged as yours, not as " + lastCommit.Author + "'s; " +
 			"to name their author, set KVSH_AUTHOR for try itself")
@@ -86,8 +94,12 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 	}
 
 	var conflicts map[dbconn.QueuedKey]bool
-	err = s.Change(session.WithoutPreview(ctx), func(tx engine.Tx) (err error) {
-		conflicts, err = applyAll(tx, each)
+	err = s.Change(session.WithoutPreview(ctx), func(tx engine.Tx) error {
+		stale, err := staleReads(tx, before, t.reads)
+		if err != nil {
+			return err
+		}
+		conflicts, err = applyAll(tx, each, stale)
 		return err
 	})
 	// Check for a restore again, because the user may have taken a long time to answer.
@@ -100,10 +112,34 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 	return err
 }
 
+// checkSettings returns an error if CMD has changed a setting of the copy, which would be lost.
+func (t *trial) checkSettings(ctx context.Context) error {
+	if t.copy.Replaced() {
+		return nil // CMD has restored a backup, whose settings it has not asked for.
+	}
+	settings, err := t.copy.Settings(ctx)
+	if err != nil {
+		return err
+	}
+
+	for _, changed := range settings {
+		if slices.Contains(t.settings, changed) {
+			continue
+		}
+		// review applies this one setting to the real database.
+		startsArchive := changed.Name == setting.Keep && dbconn.HasFeedArchive(t.copyPath) && t.s.DB.AcceptsArchive(ctx)
+		if !startsArchive {
+			return exit.Refusedf("CMD has changed the setting %s, which try cannot apply; nothing was written", changed.Name).
+				WithHint("change the setting first, and then run try again", "config", changed.Name, changed.Value)
+		}
+	}
+	return nil
+}
+
 // A changeSummary describes the changes that showChanges has listed.
 type changeSummary struct {
 	count   int64
-	outside families.OutsideKeys // the changed keys outside the column family of --cf
+	outside string // names the first changed key outside the session's column family, if it has one
 }
 
 // showChanges lists the changes that CMD has made during run. It prints them as notices, because
@@ -111,14 +147,17 @@ type changeSummary struct {
 // make the same ones again.
 func showChanges(s *session.Session, each changeWalk, run changes.Interval) (changeSummary, error) {
 	options := s.Options()
-	summary := changeSummary{outside: families.OutsideKeys{}}
+	var summary changeSummary
 	err := each(func(family string, d history.Difference) error {
 		d, err := run.WithoutExpiry(family, d)
 		if err != nil {
 			return err
 		}
 		summary.count++
-		summary.outside.Add(s, family, d.Key)
+		isOutside := s.Settings.Family != "" && family != s.Settings.Family
+		if isOutside && summary.outside == "" {
+			summary.outside = nameOf(dbconn.QueuedKey{Family: family, Key: d.Key})
+		}
 
 		describe := changes.ChangeText
 		if d.New != nil && !secret.Is(d.New.Value) {
@@ -154,9 +193,33 @@ func warnIfRestored(s *session.Session, earlier manifest.Restore) manifest.Resto
 	return latest
 }
 
+// staleReads returns the keys among reads whose value or expiry in tx is not the one in before.
+func staleReads(tx, before engine.Tx, reads []dbconn.QueuedKey) (stale []dbconn.QueuedKey, _ error) {
+	for _, k := range reads {
+		old, oldErr := dbconn.EntryOrNil(before.In(k.Family), k.Key)
+		current, err := dbconn.EntryOrNil(tx.In(k.Family), k.Key)
+		if err := errors.Join(oldErr, err); err != nil {
+			return nil, fmt.Errorf("%s: %w", quote.Word(k.Key), err)
+		}
+		if dbconn.SameEntry(old, current) {
+			continue
+		}
+
+		isExpired, err := hasOnlyExpired(tx, k.Family, history.Difference{Key: k.Key, Old: old})
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", quote.Word(k.Key), err)
+		}
+		if !isExpired {
+			stale = append(stale, k)
+		}
+	}
+	return stale, nil
+}
+
 // applyAll makes the changes in tx. If other processes have changed some of the keys, it returns
-// those keys, and an edits.ErrChanged that names all of them. The caller must then discard tx.
-func applyAll(tx engine.Tx, each changeWalk) (conflicts map[dbconn.QueuedKey]bool, err error) {
+// those keys. If there are such keys or stale reads, it returns an edits.ErrChanged that names all
+// of them, and the caller must discard tx.
+func applyAll(tx engine.Tx, each changeWalk, stale []dbconn.QueuedKey) (conflicts map[dbconn.QueuedKey]bool, err error) {
 	conflicts = map[dbconn.QueuedKey]bool{}
 	var names []string
 	err = each(func(family string, d history.Difference) error {
@@ -172,12 +235,9 @@ func applyAll(tx engine.Tx, each changeWalk) (conflicts map[dbconn.QueuedKey]boo
 		err = edits.Apply(tx.In(family), d)
 		switch {
 		case errors.Is(err, edits.ErrChanged):
-			conflicts[dbconn.QueuedKey{Family: family, Key: d.Key}] = true
-			name := quote.Word(d.Key)
-			if family != "" {
-				name += " of " + family
-			}
-			names = append(names, name)
+			k := dbconn.QueuedKey{Family: family, Key: d.Key}
+			conflicts[k] = true
+			names = append(names, nameOf(k))
 		case err != nil:
 			return fmt.Errorf("%s: %w", quote.Word(d.Key), err)
 		}
@@ -187,10 +247,22 @@ func applyAll(tx engine.Tx, each changeWalk) (conflicts map[dbconn.QueuedKey]boo
 		return conflicts, err
 	}
 
+	for _, k := range stale {
+		if !conflicts[k] {
+			names = append(names, nameOf(k)+" (read by CMD)")
+		}
+	}
 	if len(names) > 0 {
 		return conflicts, fmt.Errorf("%s: %w", strings.Join(names, ", "), edits.ErrChanged)
 	}
 	return conflicts, nil
+}
+
+func nameOf(k dbconn.QueuedKey) string {
+	if k.Family == "" {
+		return quote.Word(k.Key)
+	}
+	return quote.Word(k.Key) + " of " + k.Family
 }
 
 // hasOnlyExpired reports whether the old entry of d has expired, and nobody has written or deleted

@@ -33,7 +33,7 @@ func TestApplyAfterExpiry(t *testing.T) {
 	for key, want := range map[string]error{"expired": nil, "deleted": edits.ErrChanged} {
 		renewal := history.Difference{Key: key, Old: &old, New: &engine.Entry{}}
 		err := db.Update(t.Context(), func(tx engine.Tx) error {
-			_, err := applyAll(tx, func(f func(string, history.Difference) error) error { return f("", renewal) })
+			_, err := applyAll(tx, func(f func(string, history.Difference) error) error { return f("", renewal) }, nil)
 			return err
 		})
 		if !errors.Is(err, want) {

@@ -16,7 +16,7 @@ import (
 
 // CanGroup reports whether the next writes may share an fsync.
 func (c *Conn) CanGroup() bool {
-	return c.tx == nil && !c.options.DryRun && c.CheckWritable() == nil
+	return c.tx == nil && !c.options.DryRun && c.CheckWritable() == nil && c.host.Inherited() == Protection{}
 }
 
 // ErrNoGroup means that WithGroup could not start a group, because the database is on a server,

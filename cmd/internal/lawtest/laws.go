@@ -72,13 +72,14 @@ func failureChangesNothing(e *event) string {
 }
 
 // staysInBounds checks that housekeeping changes no data, and that other commands change only their
-// column family, or warn.
+// column family. An undo without --key reverts whole transactions.
 func staysInBounds(e *event) string {
 	if e.is("compact", "config", "repair", "send", "snapshot", "rekey") || e.has("--keep-current", "--dismiss") {
 		return difference(e.meaning(e.before.data), e.meaning(e.after.data))
 	}
 	coversAll := e.step.family == "" && (e.is("undo", "redo", "sync", "conflicts") || e.has("--replace"))
-	if coversAll || strings.Contains(e.result.errs, "warning: --cf is ignored") {
+	revertsWholeTxs := e.is("redo") || (e.is("undo") && !e.has("--key"))
+	if coversAll || revertsWholeTxs {
 		return ""
 	}
 	isOutside := func(n name) bool { return n.family != e.step.family }
@@ -93,11 +94,11 @@ func dryRunWritesNothing(e *event) string {
 }
 
 // dryRunPredicts checks that a dry run has the exit status and the counts of the real run. work,
-// serve and send are exempt, because their outcome depends on a program that a dry run does not
-// start.
+// memo, serve and send are exempt, because their outcome depends on a program that a dry run does
+// not start.
 func dryRunPredicts(e *event) string {
 	switch {
-	case e.is("work", "serve", "send"):
+	case e.is("work", "memo", "serve", "send"):
 	case e.dry.status != e.result.status || e.drySeen.status != e.result.status:
 		return fmt.Sprintf("exit status %d, and %d on a terminal: %s", e.dry.status, e.drySeen.status, e.dry.errs)
 	case e.is("del", "mv", "cp", "incr") && e.dry.out != e.result.out:
@@ -109,7 +110,7 @@ func dryRunPredicts(e *event) string {
 // previewListsChanges checks that, on a terminal, a dry run lists exactly the keys that the real
 // run adds (+), changes (~) and deletes (-).
 func previewListsChanges(e *event) string {
-	hasOwnPreview := e.is("forget", "work", "serve", "sync") || e.has("--replace")
+	hasOwnPreview := e.is("forget", "work", "memo", "serve", "sync") || e.has("--replace")
 	if hasOwnPreview || e.result.status != exit.Yes || e.has(expiredSoon) {
 		return ""
 	}

@@ -30,6 +30,9 @@ func (h Host) Key() (key dbconn.OpenKey, anyTable bool) {
 	}, !h.dependsOnQuery
 }
 
+// Inherited returns the flags with which parent processes protect the session's database.
+func (h Host) Inherited() dbconn.Protection { return h.inheritedProtection("") }
+
 // Open opens the store for key. At the prompt, it also records the state of the file for
 // RereadChangedFile.
 func (h Host) Open(key dbconn.OpenKey, want dbconn.Access) (dbconn.Store, error) {

@@ -1,7 +1,6 @@
 package shell
 
 var (
-	CheckDryRunPipe   = (*Runner).checkDryRunPipe
 	CheckPipeDatabase = (*Runner).checkPipeDatabase
 	AcceptLineBreaks  = (*Runner).acceptLineBreaks
 )

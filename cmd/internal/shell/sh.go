@@ -22,14 +22,14 @@ var (
 	shSubstitutions = search.Lazy(shSubstitution)
 )
 
-// shPrograms returns the unquoted words of each simple command in a line of sh, without comments
+// ShPrograms returns the unquoted words of each simple command in a line of sh, without comments
 // and redirections. A command substitution is a command of its own, and leaves a $ in its word:
 //
 //	sort -u >out | kvsh del "$(cat k)"    [sort -u] [cat k] [kvsh del $]
 //
 // Unlike shCommands, it knows the operators of sh, so it never takes the flag of one program for
 // another's.
-func shPrograms(text string) (programs [][]string) {
+func ShPrograms(text string) (programs [][]string) {
 	var current []string
 	for _, token := range shTokens().FindAllStringSubmatch(text, -1) {
 		word, operator := token[1], token[2]
@@ -39,7 +39,7 @@ func shPrograms(text string) (programs [][]string) {
 		case word != "":
 			word = shSubstitutions().ReplaceAllStringFunc(word, func(command string) string {
 				command = strings.TrimPrefix(command, "$")
-				programs = append(programs, shPrograms(command[1:len(command)-1])...)
+				programs = append(programs, ShPrograms(command[1:len(command)-1])...)
 				return "$"
 			})
 			current = append(current, shQuotes().ReplaceAllStringFunc(word, unquoteSh))

@@ -73,7 +73,7 @@ func (r *Runner) mayWrite(s *session.Session, shLine string, target writeTarget,
 }
 
 func (w writeSearch) inShLine(shLine, defaultDB string) bool {
-	for _, command := range shPrograms(shLine) {
+	for _, command := range ShPrograms(shLine) {
 		if w.target == toInheritedDB && setsKVSHDB(command) {
 			// The user has chosen the database for the rest of the line.
 			return false
@@ -160,17 +160,9 @@ func safetyFlagsOf(line *cmdline.Line, args []string) (flags []string) {
 	return flags
 }
 
-// runsProgram reports whether a line runs the program after its --. A safety flag prevents that,
-// unless the command declares that it ignores the flag, as exec does for --dry-run.
+// runsProgram reports whether a line runs the program after its --, and lets that program write.
 func runsProgram(line *cmdline.Line, safetyFlags []string) bool {
-	spec := line.Spec()
-	for _, flag := range safetyFlags {
-		isIgnored := slices.ContainsFunc(spec.Ignores, func(ignored cmdline.Ignored) bool { return ignored.Flag == flag })
-		if !isIgnored {
-			return false
-		}
-	}
-	return spec.Program != cmdline.NoProgram && line.Ended
+	return len(safetyFlags) == 0 && line.Spec().Program != cmdline.NoProgram && line.Ended
 }
 
 // inScripts searches arguments of kvsh that name no command. Only the scripts of -c can be read

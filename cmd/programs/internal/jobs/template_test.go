@@ -1,11 +1,9 @@
 package jobs
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 )
 
@@ -32,28 +30,6 @@ func TestTemplateCheck(t *testing.T) {
 		template := Template{Words: strings.Fields(line), Placeholder: "{}"}
 		if err := template.Check([]string{"sh", "bash"}); (err == nil) != wantOK {
 			t.Errorf("Check(%q) = %v, want accepted = %v", line, err, wantOK)
-		}
-	}
-}
-
-func TestTemplateWarnings(t *testing.T) {
-	for _, test := range []struct {
-		line, placeholder string
-		want              []notice.Level
-	}{
-		{"gzip {}", "{}", nil},
-		{"gzip {}", "", []notice.Level{notice.LevelAlert}},
-		{"curl -d{}", "", []notice.Level{notice.LevelNote}},
-		{"mv {} {.}", "{}", []notice.Level{notice.LevelAlert}},
-		{"find . -exec gzip {} +", "", nil},
-	} {
-		template := Template{Words: strings.Fields(test.line), Placeholder: test.placeholder}
-		var levels []notice.Level
-		for _, n := range template.Warnings() {
-			levels = append(levels, n.Level)
-		}
-		if !slices.Equal(levels, test.want) {
-			t.Errorf("%q with placeholder %q: levels = %v, want %v", test.line, test.placeholder, levels, test.want)
 		}
 	}
 }
