@@ -23,7 +23,7 @@ import (
 // and the database has other families. effect begins the message, as in "hash covers". The family
 // of a whole script or shell is accepted, because it was not chosen for this command.
 func CheckFlag(c *cobra.Command, s *session.Session, effect string) error {
-	if !c.Flags().Changed("cf") || s.Settings.Family == "" || !affectsOthers(c, s) {
+	if !c.Flags().Changed("cf") || !affectsOthers(c, s) {
 		return nil
 	}
 	return exit.Usagef("%s all column families, not just the one given with --cf", effect).

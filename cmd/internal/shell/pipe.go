@@ -72,19 +72,6 @@ func printsPlainValue(line *cmdline.Line, args []string, mode format.Mode) bool 
 // textTools are programs that treat their arguments as data, so echo kvsh del k starts no kvsh.
 var textTools = []string{"echo", "printf", "grep", "egrep", "fgrep", "rg", "sed", "awk", "jq", "tee", "cat", "sort", "less"}
 
-// checkDryRunPipe returns an error if this shell is a dry run, and the text after a | starts a kvsh
-// that may really write to its database.
-func (r *Runner) checkDryRunPipe(s *session.Session, text string) error {
-	if !s.Settings.DryRun || dbpath.IsMemory(s.Path()) {
-		return nil
-	}
-	if !r.mayWrite(s, text, toOpenDB, textTools) {
-		return nil
-	}
-	return exit.Usagef("kvsh after | would ignore this shell's --dry-run; nothing was done").
-		WithHint("add --dry-run after kvsh")
-}
-
 // remoteTools run their arguments on another machine or in a container, without KVSH_DB.
 var remoteTools = []string{"ssh", "docker", "podman", "kubectl"}
 
@@ -105,7 +92,7 @@ func (r *Runner) checkPipeDatabase(s *session.Session, text, db string) error {
 	if textRunner().MatchString(text) {
 		skipped = remoteTools
 	}
-	if !r.mayWrite(s, text, toInheritedDB, skipped) {
+	if !r.mayWrite(s, text, skipped) {
 		return nil
 	}
 	return exit.Usagef("kvsh after | would write to %s; nothing was done", quote.Word(piped)).

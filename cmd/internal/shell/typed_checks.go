@@ -256,10 +256,10 @@ func hasFlag(l *cmdline.Line, line []string, names ...string) bool {
 
 // checkPipe examines program, the text after a |, all of which goes to sh. It returns an error if a
 // command in it seems to be meant for this prompt, and would silently do something else in sh. That
-// is a set of a key, or a kvsh that names no database while this session has a transaction, a
-// column family or read-only mode, which that kvsh would ignore.
+// is a set of a key, or a kvsh that names no database while this session has a transaction or a
+// column family, which that kvsh would ignore.
 func checkPipe(s *session.Session, program string) error {
-	hasState := s.DB.InTx() || s.Settings.Family != "" || s.Settings.ReadOnly
+	hasState := s.DB.InTx() || s.Settings.Family != ""
 	for _, line := range shCommands(program) {
 		// The set of sh is usually followed by an option, as in set -e.
 		setsKey := line[0] == "set" && len(line) > 1 && !strings.HasPrefix(line[1], "-")
@@ -269,8 +269,7 @@ func checkPipe(s *session.Session, program string) error {
 		}
 
 		if hasState && runsKvshWithoutDatabase(line) {
-			const text = "kvsh after | would ignore this shell's transaction, column family and read-only mode; " +
-				"nothing was done"
+			const text = "kvsh after | would ignore this shell's transaction and column family; nothing was done"
 			return exit.Usagef(text).WithHint("to run it anyway, name its database after kvsh")
 		}
 	}

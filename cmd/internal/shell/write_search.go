@@ -9,10 +9,8 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/query/search"
 	"kvsh/cmd/internal/session"
-	"kvsh/engine/ospath"
 	"kvsh/repl/words"
 
 	"github.com/spf13/cobra"
@@ -23,9 +21,9 @@ import (
 //
 //	kvsh> list 'tmp:*' | xargs kvsh del
 //
-// That process knows nothing of this shell's --dry-run, and may get another database than the user
-// expects, so the shell checks the line before it runs. The search reads only the text, and cannot
-// see into script files or other programs.
+// If that process names no database, it takes one from the KVSH_DB that the line inherits. That may
+// be another database than the user expects, so the shell checks the line before it runs. The search
+// reads only the text, and cannot see into script files or other programs.
 //
 // Commands nest, so the search has one method for each level, and they call each other:
 //
@@ -38,43 +36,27 @@ import (
 // Each method reports whether it has found such a write. Its argument defaultDB is the database
 // that a kvsh uses at that place if its arguments name none.
 type writeSearch struct {
-	s      *session.Session
-	root   *cobra.Command // has all of kvsh's commands and global flags
-	target writeTarget
+	s    *session.Session
+	root *cobra.Command // has all of kvsh's commands and global flags
 
 	// skipped lists the programs that do not run their arguments here, such as echo. Any other
 	// program may, as xargs does.
 	skipped []string
 }
 
-// A writeTarget says which writes a search looks for.
-type writeTarget uint8
-
-const (
-	// toOpenDB is any write that may go to the database that this shell has open.
-	toOpenDB writeTarget = iota
-
-	// toInheritedDB is a write by a kvsh that names no database, and so takes it from the KVSH_DB
-	// that the line inherits.
-	toInheritedDB
-)
-
-// inheritedDB is the defaultDB at the start of a search for toInheritedDB. No path equals it.
+// inheritedDB is the defaultDB at the start of a search. No path equals it.
 const inheritedDB = "\x00"
 
-// mayWrite reports whether a line of sh starts a kvsh that may write to the target.
-func (r *Runner) mayWrite(s *session.Session, shLine string, target writeTarget, skipped []string) bool {
+// mayWrite reports whether a line of sh starts a kvsh that may write to the database which it
+// inherits.
+func (r *Runner) mayWrite(s *session.Session, shLine string, skipped []string) bool {
 	root := r.Tree(s, nil, new(session.Settings).BindTopLevel)
-	w := writeSearch{s: s, root: root, target: target, skipped: skipped}
-	if target == toInheritedDB {
-		return w.inShLine(shLine, inheritedDB)
-	}
-	return w.inShLine(shLine, s.Path())
+	return writeSearch{s: s, root: root, skipped: skipped}.inShLine(shLine, inheritedDB)
 }
 
 func (w writeSearch) inShLine(shLine, defaultDB string) bool {
 	for _, command := range ShPrograms(shLine) {
-		if w.target == toInheritedDB && setsKVSHDB(command) {
+		if setsKVSHDB(command) {
 			// The user has chosen the database for the rest of the line.
 			return false
 		}
@@ -104,9 +86,8 @@ func (w writeSearch) inCommand(command []string, defaultDB string) bool {
 			return w.inKvshArgs(command[i+1:], defaultDB)
 		}
 
-		// An argument with spaces may be a line of sh, as after sh -c. A search for toInheritedDB
-		// also looks into awk's system("kvsh del " $1), where that line seems to be the first word.
-		mayBeShLine := strings.ContainsAny(word, " \t\n") && (i > 0 || w.target == toInheritedDB)
+		// A word with spaces may be a line of sh, as after sh -c, or in awk's system("kvsh del " $1).
+		mayBeShLine := strings.ContainsAny(word, " \t\n")
 		if mayBeShLine && w.inShLine(word, defaultDB) {
 			return true
 		}
@@ -119,7 +100,7 @@ func (w writeSearch) inCommand(command []string, defaultDB string) bool {
 }
 
 func (w writeSearch) inKvshArgs(args []string, defaultDB string) bool {
-	if w.target == toInheritedDB && w.startsWithComputedDB(args) {
+	if w.startsWithComputedDB(args) {
 		return false
 	}
 
@@ -142,12 +123,12 @@ func (w writeSearch) inKvshArgs(args []string, defaultDB string) bool {
 	switch {
 	case len(safetyFlags) > 0, cmdline.CommandWord(w.root, args) == "help":
 		return false
-	case w.target == toInheritedDB && onlyPrints(&line, args):
+	case onlyPrints(&line, args):
 		return false
 	case line.Command == w.root:
 		return w.inScripts(args, db)
 	}
-	return slices.ContainsFunc(writtenDatabases(&line, db), w.isTarget)
+	return writtenDatabase(&line, db) == inheritedDB
 }
 
 // safetyFlagsOf returns the flags of a line that keep kvsh itself from writing.
@@ -173,87 +154,36 @@ func (w writeSearch) inScripts(args []string, defaultDB string) bool {
 	given.Bind(parser)
 	given.BindTopLevel(parser)
 	if err := parser.ParseFlags(args); err != nil || len(given.Scripts) == 0 {
-		return w.isTarget(defaultDB)
+		return defaultDB == inheritedDB
 	}
 
 	return slices.ContainsFunc(given.Scripts, func(script session.Script) bool {
 		commands, err := words.Split(nil, script.Text, words.ScriptGrammar)
 		if script.File || err != nil {
-			return w.isTarget(defaultDB)
+			return defaultDB == inheritedDB
 		}
 		return slices.ContainsFunc(commands, func(c words.Command) bool { return w.inKvshArgs(c.Texts(nil), defaultDB) })
 	})
 }
 
-// writtenDatabases returns the databases that a line can change if it runs on db.
-func writtenDatabases(line *cmdline.Line, db string) (written []string) {
+// writtenDatabase returns the database that a line changes if it runs on db, or "" if it only reads
+// db.
+func writtenDatabase(line *cmdline.Line, db string) string {
 	spec := line.Spec()
-
+	if !spec.Writes {
+		return ""
+	}
 	// With --to PATH, restore and repair write to that path instead.
 	to := line.Values["to"]
 	if to != "" && spec.Flag(cmdline.FindFlag(line.Command, "--to")).Kind == cmdline.Path {
-		db = to
+		return to
 	}
-	if spec.Writes {
-		written = append(written, db)
-	}
-
-	// sync and send also write to their peer. They are the commands that take either a path or,
-	// after --, a program.
-	takesPeer := spec.Operand(0).Kind == cmdline.Path && spec.Program != cmdline.NoProgram
-	if takesPeer && !line.Ended {
-		written = append(written, line.Operands...)
-	}
-	return written
-}
-
-// isTarget reports whether a write to db is what the search looks for. db is a word of sh, which
-// has not been expanded.
-func (w writeSearch) isTarget(db string) bool {
-	if w.target == toInheritedDB {
-		return db == inheritedDB
-	}
-	return w.mayNameOpenDB(db)
+	return db
 }
 
 // computedPart matches a part of a word whose value is not known until sh or xargs fills it in: a
 // dollar sign, a placeholder such as {}, or a command in backquotes (\x60).
 var computedPart = search.Lazy(`\$\}*|\{[^}]*\}?|\x60.*`)
-
-// mayNameOpenDB reports whether a word of sh may expand to the database that this shell has open.
-func (w writeSearch) mayNameOpenDB(word string) bool {
-	openDB := w.s.Path()
-	if word == openDB {
-		return true
-	}
-
-	// A variable without a known value becomes $, which computedPart matches.
-	path := os.Expand(withHome(w.s, word), func(variable string) string {
-		if variable == "KVSH_DB" {
-			return openDB
-		}
-		return cmp.Or(w.s.Getenv(variable), "$")
-	})
-
-	// An unknown part can be anything, so compare only the file names, with a wildcard in its place.
-	if computedPart().MatchString(path) {
-		pattern := computedPart().ReplaceAllString(filepath.Base(ospath.Clean(path)), "*")
-		matches, err := filepath.Match(pattern, filepath.Base(openDB))
-		return matches || err != nil
-	}
-
-	// One server can have many addresses, so compare only the names of the databases.
-	if dbpath.IsURL(openDB) && dbpath.IsURL(path) {
-		_, openName := dbpath.SplitURL(openDB)
-		_, name := dbpath.SplitURL(path)
-		return name == openName
-	}
-
-	// As in sh, a pattern that is malformed or matches nothing stands for itself.
-	paths, _ := filepath.Glob(ospath.Clean(path))
-	paths = append(paths, path)
-	return slices.ContainsFunc(paths, func(path string) bool { return dbpath.IsSame(w.s.Database(path), openDB) })
-}
 
 // startsWithComputedDB reports whether sh or xargs fills in the database argument of kvsh, as in
 // kvsh "$db" del k. The computed word may also be the command, as in kvsh "$command" k, so there
