@@ -18,12 +18,14 @@ import (
 //
 // TSV with a header is meant to be imported again. It therefore gets a few more escapes, which keep
 // an importer from trimming a name, skipping a row, or mistaking the file for one with CSV quoting.
+// A listing of keys and values has no header, so its first row is escaped if it looks like one.
 
 // lineRows is the encoder (see rows.go) of the modes Raw, TSV and NUL.
 type lineRows struct {
 	mode   Mode
 	cols   []Column
 	header bool // begin with the names of the columns; only for TSV
+	hasRow bool // the first row has been encoded
 }
 
 // begin appends the header, if there is one.
@@ -60,6 +62,16 @@ func (e *lineRows) appendAfter(dst []byte, i int) []byte {
 }
 
 func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
+	// Only the first row changes e, because several goroutines may encode the later ones.
+	if !e.hasRow {
+		e.hasRow = true
+		if e.passesForHeader(cells) {
+			key := cells[0].b
+			dst = append(AppendTSV(words.AppendEscapedByte(dst, key[0]), key[1:]), '\t')
+			return append(AppendTSV(dst, cells[1].b), '\n'), nil
+		}
+	}
+
 	for i := range cells {
 		c := &cells[i]
 		switch {
@@ -83,6 +95,16 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 		dst = e.appendAfter(dst, i)
 	}
 	return dst, nil
+}
+
+// passesForHeader reports whether an importer would drop the first row of a listing as a header.
+func (e *lineRows) passesForHeader(cells []cell) bool {
+	const maxNameSize = 256 // spares copying a large value
+	isListing := e.mode == TSV && !e.header && len(cells) == 2 && e.cols[0].Name == "key" && e.cols[1].Name == "value"
+	if !isListing || !cells[0].isBytes() || !cells[1].isBytes() || len(cells[1].b) > maxNameSize {
+		return false
+	}
+	return IsPairHeader(string(cells[0].b), string(cells[1].b))
 }
 
 // looksQuoted reports whether a cell is written like "a ""b""", which would make an importer conclude that the table

@@ -37,12 +37,24 @@ func LooksLikeListing(j *codec.Job) bool {
 		// Escape the fields again as list -v would. The result must be the original line.
 		reencoded = append(format.AppendTSV(reencoded[:0], r.fields[0]), '\t')
 		reencoded = append(format.AppendTSV(reencoded, r.fields[1]), '\n')
-		if !bytes.Equal(reencoded, line) && !escapesMore(line, reencoded) {
+		isAsPrinted := bytes.Equal(reencoded, line) || escapesMore(line, reencoded)
+		if !isAsPrinted && !isEscapedPair(line) {
 			return false
 		}
 		previous = append(previous[:0], r.fields[0]...)
 	}
 	return previous != nil
+}
+
+// isEscapedPair reports whether line is a record that list -v has escaped so that it is not taken
+// for a header, such as \x6bey<tab>value.
+func isEscapedPair(line []byte) bool {
+	if !bytes.HasPrefix(line, []byte(`\x`)) {
+		return false
+	}
+	r := row{dialect: exportDialect(TSV)}
+	_, _, fault := r.split(line)
+	return fault == nil && len(r.fields) == 2 && format.IsPairHeader(string(r.fields[0]), string(r.fields[1]))
 }
 
 // escapesMore reports whether line differs from ours, which is the same line as this release

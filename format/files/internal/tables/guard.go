@@ -24,6 +24,7 @@ import (
 //
 //   - If import finds the exported cells, at once or with flags that its error suggests, the guard
 //     keeps the exporter's quoting, except for the one quote that quotedRuns may escape in TSV.
+//     But a CSV table of one column gets quotes if they make the flags needless.
 //   - Otherwise it writes the same cells with more quoting; see requoter.
 //   - If that does not help either, it writes the table as in the first case, and Misreading
 //     reports the problem.
@@ -206,13 +207,17 @@ func (g *Guard) processHead(head []byte, isWholeTable bool) (text []byte, next g
 	if outcome == ReturnsAtOnce && isQuotingUndecided {
 		return text, awaitingQuoting
 	}
-	if !outcome.isMisread() {
+	mayNeedQuotes := outcome == returnsByHint && len(want[0]) == 1 && !g.isTSV
+	if !outcome.isMisread() && !mayNeedQuotes {
 		return text, passing
 	}
 
 	// Then try them with more quoting.
 	q := newRequoter(g.dialect, g.header, g.isSheet)
 	requoted := slices.Concat(q.newHeader, q.requote(head[len(g.header):]))
+	if mayNeedQuotes && g.readBack(requoted, want) != ReturnsAtOnce {
+		return text, passing
+	}
 	if !g.readBack(requoted, want).isMisread() {
 		g.requoter = q
 		return requoted, requoting

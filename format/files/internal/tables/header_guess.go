@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kvsh/format"
 	"kvsh/format/files/internal/codec"
 )
 
@@ -46,10 +47,53 @@ func (t *Reader) guessHeader(search *headerSearch) error {
 	case c.verdict == likelyRecord && mayBePairs:
 		return t.assumePairs(c)
 	case c.verdict != likelyRecord && t.Opt.Number:
+		if t.mayBeRowOfOneColumn(c, search) {
+			return t.oneColumnError(c)
+		}
 		t.found.IsHeaderUnproven = c.verdict != obviousHeader
 		return t.readHeader(c.at, nameByCells)
 	}
 	return t.refuseCandidate(c, search)
+}
+
+// mayBeRowOfOneColumn reports whether the candidate and the titles above it may be the rows of a
+// table with one column, in which the separator is only text:
+//
+//	city          the header, or a title
+//	Paris         a row, or a title
+//	Rome, Italy   a row, or the header
+//	Oslo
+//
+// That is so if most rows below the candidate have one cell. It is also so if the table is valid CSV
+// of one column, unless figures below the candidate confirm it as the header. A cell such as id
+// always confirms it.
+func (t *Reader) mayBeRowOfOneColumn(c candidate, search *headerSearch) bool {
+	if !c.isBelowTitle || slices.ContainsFunc(t.trimmedCellsAt(c.at), codec.IsIDName) {
+		return false
+	}
+
+	var below, single int
+	for _, r := range search.rows {
+		switch {
+		case r.at < c.at && r.width > 1:
+			return false
+		case r.at > c.at:
+			below++
+			if r.width == 1 {
+				single++
+			}
+		}
+	}
+	return 2*single > below || (t.mayBeOneColumn && c.verdict != obviousHeader)
+}
+
+// oneColumnError refuses a table for which mayBeRowOfOneColumn holds.
+func (t *Reader) oneColumnError(c candidate) error {
+	t.In.Consume(c.at)
+	line := strconv.FormatInt(t.In.LineNumber(), 10)
+	return t.In.LineError("this line may be the header, or a row in a table of one column",
+		codec.Suggestion{Text: "if it is the header", Flags: []string{"--header", line}},
+		t.oneColumnSuggestion())
 }
 
 // findCandidate picks the candidate among the rows that the search has passed over, and judges it.
@@ -86,7 +130,7 @@ func (t *Reader) assumePairs(c candidate) error {
 	// Two common column names above further rows may be a header. Skip the row only if it is a
 	// well-known header. Otherwise keep it as a record, and let the report mention the doubt.
 	if !c.isLast && areTwoCommonNames(cells) {
-		if !c.isBelowTitle && isPairHeader(cells) {
+		if !c.isBelowTitle && format.IsPairHeader(cells[0], cells[1]) {
 			return t.readHeader(c.at, nameAsPair)
 		}
 		t.possibleHeader.names = slices.Clone(cells)
@@ -192,20 +236,4 @@ func isCommonName(cell string) bool {
 	name := strings.ToLower(cell)
 	lastWord := name[strings.LastIndexAny(name, "_ ")+1:]
 	return strings.HasSuffix(lastWord, "name") || slices.Contains(strings.Fields(columnWords), lastWord)
-}
-
-// pairHeaders are the headers of two-column tables that could hardly be a setting. The first two
-// are what mysql and psql print above their own settings.
-var pairHeaders = []string{
-	"variable_name,value", "name,setting", "id,name", "id,value",
-	"name,value", "variable,value", "setting,value", "parameter,value", "option,value", "property,value",
-}
-
-// isPairHeader reports whether cells are one of pairHeaders, or have a common stem, as in
-// option_name and option_value, or meta_key and meta_value.
-func isPairHeader(cells []string) bool {
-	joined := strings.ReplaceAll(strings.ToLower(strings.Join(cells, ",")), " ", "_")
-	stem, _, _ := strings.Cut(joined, "_")
-	hasCommonStem := joined == stem+"_name,"+stem+"_value" || joined == stem+"_key,"+stem+"_value"
-	return hasCommonStem || slices.Contains(pairHeaders, joined)
 }

@@ -40,14 +40,18 @@ func (t *Reader) suggestTab(e *codec.InputError, hasOneColumn bool) *codec.Input
 // first few suggestions.
 func (t *Reader) suggestOneColumn(e *codec.InputError) {
 	if t.mayBeOneColumn && !t.overlooksTab() {
-		e.Suggestions = slices.Insert(e.Suggestions, min(1, len(e.Suggestions)), oneColumnSuggestion())
+		e.Suggestions = slices.Insert(e.Suggestions, min(1, len(e.Suggestions)), t.oneColumnSuggestion())
 	}
 }
 
-// oneColumnSuggestion suggests the comma as the separator, which leaves the rows whole if they were
-// split only at another character.
-func oneColumnSuggestion() codec.Suggestion {
-	return codec.Suggestion{Text: "if the table has one column", Flags: []string{"--separator", ","}}
+// oneColumnSuggestion suggests a separator that leaves the rows whole: the comma, or the tab if the
+// file is TSV or its rows were split at commas.
+func (t *Reader) oneColumnSuggestion() codec.Suggestion {
+	separator := ","
+	if t.Kind == TSV || t.separator == ',' {
+		separator = "tab"
+	}
+	return codec.Suggestion{Text: "if the table has one column", Flags: []string{"--separator", separator}}
 }
 
 // overlooksTab reports whether the input is a TSV file, but detection has not chosen the tab as its separator.

@@ -20,7 +20,6 @@ func TestHintsForWideRows(t *testing.T) {
 		{"name\nAda\nred;green\nblue;black\n", tsv, "--separator tab | --ragged"},
 		{"name\n\"Kit\" Carson\n", tsv, "--separator tab | --quotes none"},
 		{"a,b;c\nd,e;f\n", files.ImportOptions{Name: "t.tsv", Number: true, Header: "1"}, "--separator ; | --separator , | --separator tab"},
-		{"size\n1,200\n3,400\n", numbered, "--separator tab | --header no | --header 2 --number"},
 
 		{"a\tb\nx\t1\t2\ny\t3\t4\n", numbered, addTab},
 		{"a\tb\nx\t1\t2\ny\t3\t\n", files.ImportOptions{Name: "t.tsv"}, `awk 'NR == 1 { $0 = "\t" $0 } 1' %s --number --header 1`},

@@ -32,9 +32,9 @@ func TestOneColumn(t *testing.T) {
 
 func TestTitleMayBeHeaderOfOneColumn(t *testing.T) {
 	const words, figures = "tags\nred;green\nblue;black\n", "point\n1;2\n3;4\n"
-	_, said := filetest.ImportSaying(t, words, files.ImportOptions{Name: "t.csv", Number: true})
-	if !strings.Contains(said, "may have one column") {
-		t.Errorf("import of %q said %q, want a doubt about the separator", words, said)
+	_, err := filetest.Imported(t, strings.NewReader(words), files.ImportOptions{Name: "t.csv", Number: true})
+	if got, want := filetest.Ways(err), "--header 2 | --separator ,"; got != want {
+		t.Errorf("import of %q = %v with %s, want %s", words, err, got, want)
 	}
 	statements := "sql\n" + strings.Repeat("select 1;\n", 20) + "begin; commit;\n" + strings.Repeat("select 2;\n", 20)
 	for _, file := range []string{words, figures, statements} {
@@ -43,6 +43,11 @@ func TestTitleMayBeHeaderOfOneColumn(t *testing.T) {
 			t.Errorf("import of %q = %v with %s, want --separator ,", file, err, ways)
 		}
 	}
+}
+
+func TestTSVOfOneColumnKeepsItsCommas(t *testing.T) {
+	filetest.CheckImport(t, files.ImportOptions{Name: "t.tsv", Number: true}, "size\n1,200\n3,400\n",
+		`000000001={"size":"1,200"} 000000002={"size":"3,400"}`)
 }
 
 func TestOptionsFindHeaderBelowTitle(t *testing.T) {

@@ -208,10 +208,6 @@ func (t *Reader) describeHeader() {
 	if t.header.isGuess || (isOnlyRow && expectsRecords) {
 		t.Report.Guess("which may be a record (see --header)")
 	}
-	hasGuessedTitle := t.Opt.Number && t.headerMode == headerDetected && t.Report.Skipped[AboveHeader] > 0
-	if t.mayBeOneColumn && hasGuessedTitle && !slices.ContainsFunc(t.header.names, codec.IsIDName) {
-		t.Report.Guess("although the table may have one column (if so, pass --separator ,)")
-	}
 	if len(t.cols.renamed) > 0 {
 		t.Report.Assume("duplicate names numbered" + t.quoteCells(t.cols.renamed...))
 	}

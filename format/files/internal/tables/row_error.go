@@ -72,7 +72,7 @@ func (t *Reader) widthMismatch() string {
 // than the header.
 func (t *Reader) longRowSuggestions() (suggestions []codec.Suggestion) {
 	if t.cols.isSingle() && t.separator != ',' && !t.overlooksTab() {
-		suggestions = append(suggestions, oneColumnSuggestion())
+		suggestions = append(suggestions, t.oneColumnSuggestion())
 	}
 	// If the header is one cell short of the other rows, the first column probably holds R's row
 	// names.
