@@ -174,8 +174,8 @@ func TestShellsRememberAtOnce(t *testing.T) {
 	one, _ := atShell(t, "XDG_STATE_HOME="+state)
 	two, _ := atShell(t, "XDG_STATE_HOME="+state)
 	for i := range commands {
-		one.TypeNow(fmt.Sprintf("exists 'one\rof %d'\r", i))
-		two.TypeNow(fmt.Sprintf("exists 'two\rof %d'\r", i))
+		one.TypeNow(fmt.Sprintf("del --ignore-missing 'one\rof %d'\r", i))
+		two.TypeNow(fmt.Sprintf("del --ignore-missing 'two\rof %d'\r", i))
 	}
 	for _, term := range []*screentest.Terminal{one, two} {
 		term.TypeNow("bogus\r") // and so all before it was run
@@ -189,7 +189,7 @@ func TestShellsRememberAtOnce(t *testing.T) {
 	for _, name := range []string{"one", "two"} {
 		n := 0
 		for _, line := range lines {
-			if line == fmt.Sprintf(`exists '%s\nof %d'`, name, n) {
+			if line == fmt.Sprintf(`del --ignore-missing '%s\nof %d'`, name, n) {
 				n++
 			}
 		}

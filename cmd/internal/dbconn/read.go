@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbconn/past"
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
@@ -59,10 +61,19 @@ func (c *Conn) View(ctx context.Context, fn func(engine.Tx) error) error {
 	return c.transact(ctx, ToRead, read)
 }
 
-// ViewAt runs fn on the state at the given moment. For the zero Moment, it is the same as View.
+// ViewAt runs fn on the state at the given moment, for a command that answers from it. For the zero
+// Moment it is like View, but a missing database is an error even inside a transaction.
 func (c *Conn) ViewAt(ctx context.Context, at times.Moment, fn func(engine.Tx) error) error {
 	if at.IsNow() {
-		return c.View(ctx, fn)
+		return c.View(ctx, func(tx engine.Tx) error {
+			if c.isMissing(tx) {
+				return dbpath.NoDatabase(c.path())
+			}
+			return fn(tx)
+		})
+	}
+	if datafile.Is(c.path()) {
+		return exit.Usagef("--at cannot be used with a data file, which has no history")
 	}
 	if c.tx != nil {
 		return exit.Usagef("--at cannot be used inside a transaction")
@@ -72,6 +83,24 @@ func (c *Conn) ViewAt(ctx context.Context, at times.Moment, fn func(engine.Tx) e
 		return err
 	}
 	return past.ViewAndWarn(ctx, c.host, store, at, func(tx engine.Tx) error { return fn(c.Family(tx)) })
+}
+
+// isMissing reports whether tx only pretends that the database exists. A store that was opened for
+// a write, as by begin, presents a missing database as an empty one. Queued writes will create the
+// database, so it then no longer counts as missing. Nor does it in a dry script, whose init has
+// created nothing.
+func (c *Conn) isMissing(tx engine.Tx) bool {
+	if tx.Rev() > 0 || c.tx.Scope() == DryScript {
+		return false
+	}
+	hasQueued := c.group != nil || (c.tx != nil && c.tx.Writes() > 0)
+	return !hasQueued && !dbpath.CountsAsEmpty(c.path())
+}
+
+// path returns the database that the running command wants.
+func (c *Conn) path() string {
+	key, _ := c.host.Key()
+	return key.Path
 }
 
 // ViewCommitted is View on the newest state, even if a transaction is open. If there is no database, it does nothing.

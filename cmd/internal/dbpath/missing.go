@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"strings"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/engine"
@@ -52,6 +53,23 @@ func IsOccupied(path string) bool {
 	// These tests take no lock, so they may have seen the files of a database that another process
 	// was creating. Check once more that there is no database.
 	return isOccupied && !IsDatabase(path)
+}
+
+// DefaultName is the path of the default database within the user's data directory.
+const DefaultName = "kvsh/default.kv"
+
+// CountsAsEmpty reports whether a read may treat path, which has no database, as an empty one. That
+// is so for the default database and for an empty directory. Any other path may be mistyped, or lie
+// on a disk that is not mounted.
+//
+// The default database is recognized by its name, because a program that kvsh runs gets it in
+// KVSH_DB.
+func CountsAsEmpty(path string) bool {
+	if IsMemory(path) {
+		return true
+	}
+	isDefault := !IsURL(path) && strings.HasSuffix(path, "/"+DefaultName)
+	return (isDefault || CheckOnDisk(path) == nil) && !IsOccupied(path)
 }
 
 // LacksParent reports whether the parent directory of path is missing.
