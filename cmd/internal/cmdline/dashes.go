@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
@@ -15,12 +16,13 @@ import (
 // Go's tools accept a long flag with one dash, as in -dry-run. The flag library would read that
 // word as -d with the database "ry-run", so kvsh refuses the line and shows the right spelling. It
 // does not accept the spelling instead, because del "$name" would then delete every key if the name
-// is -all.
+// is -all. A flag that is also misspelled or cut short, as in -dryrun or -dry, is refused too.
 
 // A oneDashFlag is a word that spells a long flag with one dash.
 type oneDashFlag struct {
 	command *cobra.Command
-	name    string // with its one dash
+	name    string // as it was typed, with its one dash
+	meant   string // the name of the flag, without dashes
 
 	// hasOtherReading is set if the word is also valid as something else. It may be data, as in
 	// set k -json, or it is -db, which is -d with the database b.
@@ -55,22 +57,50 @@ func findOneDashFlags(root *cobra.Command, words []string) (found []oneDashFlag)
 			owner = command
 		}
 		name, _, _ := strings.Cut(words[i], "=")
-		if role == AsValue || !spellsLongFlag(owner, name) {
+		meant := longFlagMeantBy(owner, name)
+		if role == AsValue || meant == "" {
 			continue
 		}
 
 		isData := SpecOf(command).Literals != NoLiterals && slices.Contains(rolesSoFar, AsOperand)
-		found = append(found, oneDashFlag{command: command, name: name, hasOtherReading: isData || words[i] == "-db"})
+		found = append(found, oneDashFlag{
+			command: command, name: name, meant: meant, hasOtherReading: isData || words[i] == "-db",
+		})
 	}
 	return found
 }
 
 func mayBeOneDashFlag(word string) bool { return isCluster(word) && LooksLikeFlag(word) }
 
-// spellsLongFlag reports whether a word lacks only a dash to be a long flag of c, and is not a cluster of its short flags.
-func spellsLongFlag(c *cobra.Command, word string) bool {
-	isCompleteCluster := len(flagsInWord(c, word)) == len(word)-1
-	return mayBeOneDashFlag(word) && FindFlag(c, "-"+word) != nil && !isCompleteCluster
+// minAbbreviation is the fewest letters that count as the start of a long flag, as in -dry.
+const minAbbreviation = 3
+
+// longFlagMeantBy returns the long flag of c that a word with one dash spells, or "". A cluster of
+// short flags spells none. The word may be only the start of the name, and may differ from it in
+// hyphens, underscores and the case of all but its first letter.
+func longFlagMeantBy(c *cobra.Command, word string) (name string) {
+	if !mayBeOneDashFlag(word) || len(flagsInWord(c, word)) == len(word)-1 {
+		return ""
+	}
+	if FindFlag(c, "-"+word) != nil {
+		return word[1:]
+	}
+
+	// The case of the first letter tells -Ffield from --field.
+	withoutSeparators := strings.NewReplacer("-", "", "_", "")
+	letters := withoutSeparators.Replace(word[:2] + strings.ToLower(word[2:]))
+	if len(letters) < minAbbreviation {
+		return ""
+	}
+	match := func(f *pflag.Flag) {
+		if name == "" && !f.Hidden && strings.HasPrefix(withoutSeparators.Replace(f.Name), letters) {
+			name = f.Name
+		}
+	}
+	c.Flags().VisitAll(match)
+	c.InheritedFlags().VisitAll(match)
+	c.PersistentFlags().VisitAll(match)
+	return name
 }
 
 // CheckDashes calls run, unless one of the words is a long flag with one dash. In that case it
@@ -99,7 +129,7 @@ func CheckDashes(root *cobra.Command, words []string, run func() error) error {
 
 // hint says how to spell the flag, which is one of words.
 func (f oneDashFlag) hint(words []string) string {
-	hint := "a long flag takes two dashes: -" + f.name
+	hint := "a long flag takes two dashes: --" + f.meant
 	if SpecOf(f.command).Program != NoProgram && !slices.Contains(words, "--") {
 		hint += "; put -- before a program and its own flags"
 	}
