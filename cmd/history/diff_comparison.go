@@ -8,7 +8,7 @@ import (
 
 	"kvsh/cmd/internal/changes"
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -112,6 +112,11 @@ func (c *comparison) viewStates(ctx context.Context, fn func(from, to engine.Tx)
 func (c *comparison) compareStates(ctx context.Context, from, to engine.Tx) error {
 	c.from, c.to = from, to
 
+	mayMeanRevisions := c.options.mayMeanRevisions(c.sides)
+	if mayMeanRevisions && !hasNumericKeys(c.s, from, to) {
+		return exit.Usagef("--from and --to select keys, and no key begins with a digit").WithHint(revisionsHint)
+	}
+
 	const asAbsent = "they are compared as if they had not existed"
 	warnOfErased(c.s, c.keyRange, from, asAbsent)
 	if c.options.patch {
@@ -131,9 +136,8 @@ func (c *comparison) compareStates(ctx context.Context, from, to engine.Tx) erro
 		return err
 	}
 
-	if c.options.mayMeanRevisions(c.sides) {
-		isSuspicious := !hasOperands && !c.hasDifferences
-		warnOfNumericBounds(c.s, isSuspicious, from, to)
+	if mayMeanRevisions && !hasOperands && !c.hasDifferences {
+		c.s.Note("--from and --to select keys; " + revisionsHint)
 	}
 	return nil
 }
@@ -207,20 +211,16 @@ func (o *diffOptions) mayMeanRevisions(sides []changes.Side) bool {
 	return areNumbers && !namesStates
 }
 
-// warnOfNumericBounds warns that --from and --to take keys, not revisions. If some key begins with
-// a digit, the user may well mean keys. It then warns only if isSuspicious is set, which means that
-// a diff without operands has found nothing, and -q hides the warning.
-func warnOfNumericBounds(s *session.Session, isSuspicious bool, states ...engine.Tx) {
+const revisionsHint = "to compare revisions, write diff A B"
+
+// hasNumericKeys reports whether a key in one of the states may begin with a digit.
+func hasNumericKeys(s *session.Session, states ...engine.Tx) bool {
 	// The keys that begin with a digit lie between "0" and the character after "9".
 	firstNumericKey := engine.Range{From: "0", To: string(rune('9' + 1)), Limit: 1}
-	hasNumericKeys := slices.ContainsFunc(states, func(tx engine.Tx) bool {
+	return slices.ContainsFunc(states, func(tx engine.Tx) bool {
 		n, err := tx.In(s.Settings.Family).Count(firstNumericKey)
 		return n > 0 || err != nil
 	})
-	if !hasNumericKeys || isSuspicious {
-		const text = "--from and --to select keys; to compare revisions, write diff A B"
-		s.Tell(notice.AlertIf(!hasNumericKeys, text).As(notice.KindWarning))
-	}
 }
 
 // warnOfErased warns of the compared keys that a state lacks only because forget has erased them,

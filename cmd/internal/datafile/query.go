@@ -63,8 +63,8 @@ func fitToQuery(ctx context.Context, pairs *importer.Snapshot, path string, o Op
 		pairs.ExpectExtraColumns()
 	}
 
-	lacksRows := pairs.HasLostRows && q.needsEveryRow(droppedColumns)
-	lacksColumns := namesDroppedColumn && q.use != UsesPairs
+	lacksRows := pairs.HasLostRows && q.allowsNumbers()
+	lacksColumns := namesDroppedColumn && q.use != UsesPairs && q.use != UsesSettings
 	isComplete := !lacksRows && !lacksColumns
 	if isComplete || q.findsFieldInValues(ctx, pairs) {
 		return pairs
@@ -98,18 +98,12 @@ func replaceWithTable(
 
 func (q query) names(fieldPath string) bool { return slices.Contains(q.fields, fieldPath) }
 
-// needsEveryRow reports whether q needs the rows that a later row with the same key would replace.
-func (q query) needsEveryRow(droppedColumns []string) bool {
+// allowsNumbers reports whether q needs the rows that a later row with the same key would replace,
+// and can do with row numbers as their keys.
+func (q query) allowsNumbers() bool {
 	// A query on the field "key" means the keys of the pairs, unless it also names the column .key.
 	queriesKeys := q.names(field.Key) && !q.names(keyColumn)
-	if q.use != UsesRows || queriesKeys {
-		return false
-	}
-
-	// Two columns with a repeated key may be settings, in which the last value wins. They are a
-	// table only for a query on the values.
-	queriesValues := q.names(field.Whole) || q.names(keyColumn) || q.names(allFields)
-	return len(droppedColumns) > 0 || queriesValues
+	return q.use == UsesRows && !queriesKeys
 }
 
 // expectsTable reports whether q treats the file at path as a table with the given columns. The
