@@ -39,19 +39,19 @@ func TestAppendingTrustsOnlyNameThatFitsContent(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, c := range []struct {
 		name, content string
-		want          bool
+		fits          bool
 	}{
 		{"a.csv", "key,value\n", true},
 		{"a.csv", `{"key":"a"}`, false},
-		{"a.csv", "", false},
+		{"a.csv", "", true},
 		{"a.csv.gz", "\x1f\x8b", true},
 		{"a.csv.gz", "key,value\n", false},
 	} {
 		if err := os.WriteFile(c.name, []byte(c.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := contentFitsName(c.name); got != c.want {
-			t.Errorf("contentFitsName(%q) with the content %q = %v, want %v", c.name, c.content, got, c.want)
+		if got := contradictsName(c.name); got == c.fits {
+			t.Errorf("contradictsName(%q) with the content %q = %v, want %v", c.name, c.content, got, !c.fits)
 		}
 	}
 }

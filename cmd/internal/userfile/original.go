@@ -5,54 +5,54 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 
-	"kvsh/engine/ospath"
+	"kvsh/format/files"
 )
 
-// An export keeps a copy of the file that it replaces if that file seems to be an original in a
-// format that export does not write, such as a YAML file, and not an earlier export. This file
-// helps to tell the two apart, and makes the copy. mustKeepOldFile in package importexport has the
-// whole rule.
+// An export asks before it replaces an original in a format that export does not write, such as a
+// YAML file. A job that repeats its export under such a name must not be asked, so this file tells
+// an original from an earlier export. The tests are stricter than the detection of import, because
+// a false match would destroy a file.
 
-// exportStart matches the start of an export in the formats below. An export as env, or a CSV table
-// of fields, can begin with any text and is not recognized. The pattern is stricter than the
-// detection of import, because a false match would destroy a file.
+// exportStart matches the start of an export in the formats below.
 const exportStart = `^(` +
-	`\[\n\{"key|\[\]\n$|` + // json
+	`\[\n\{["}]|\[\]\n$|` + // json
 	`(\x{feff}')?key[,\t]value|` + // csv, sheet and tsv
-	`BEGIN;\n|` + // sql
+	`BEGIN;\n|\.bail on\n|` + // sql
 	`VERSION=3\nformat=|` + // dump
 	`\*\d\r\n|` + // resp
 	`set ("|--)|` + // kvsh
 	`$)` // an export without keys, in a compressed file
 
-// HasOtherFormat reports whether name is a regular file that seems to be what its extension
-// promises, in a format that export does not write. It is false for an empty file and for an export
-// that isExport recognizes. It is true for a file that cannot be opened, because that may be an
-// original.
-//
-// writesTable and keyColumn describe the export that is about to replace the file. They matter for
-// a file with one JSON object on a single line, which may be the user's own or an exported table of
-// one row. It counts as an export only if writesTable is set and the line has the field keyColumn.
-// keyColumn is "" for numbered rows, which need no such field.
-func HasOtherFormat(name string, writesTable bool, keyColumn string) bool {
-	info, err := os.Stat(name)
-	hasContent := err == nil && info.Mode().IsRegular() && info.Size() > 0
-	if !hasContent || !PromisesOtherFormat(name) {
-		return false
-	}
-	return !isExport(name, writesTable, keyColumn)
+// envExport matches a whole export as env.
+const envExport = `^(\w+=('[^']*'|\\')+\n)+$`
+
+// documentStart matches a first line that belongs to a settings file or a document rather than to a
+// table: a comment, a section, markup, a list item or an assignment.
+const documentStart = `^\s*([#;%/<[{-]|[^,\t]*(=|:\s))`
+
+// An Export describes the export that is about to replace a file. An export as env or as a table
+// has no fixed start, so an earlier one is recognized only if the new export is of the same kind.
+type Export struct {
+	Format    files.Format
+	IsTable   bool   // the fields of the values are columns
+	KeyColumn string // of a table; "" for numbered rows. It may list several fields, as in "year,id".
 }
 
-// isExport reports whether a file can be read, and begins as an export does. HasOtherFormat
-// describes the parameters.
-func isExport(name string, writesTable bool, keyColumn string) bool {
+// HasOtherFormat reports whether name is a regular file that seems to be what its extension
+// promises, in a format that export does not write. It is false for an empty file and for an
+// earlier export. It is true for a file that cannot be opened, because that may be an original.
+func HasOtherFormat(name string, next Export) bool {
+	info, err := os.Stat(name)
+	hasContent := err == nil && info.Mode().IsRegular() && info.Size() > 0
+	return hasContent && PromisesOtherFormat(name) && !isExport(name, next)
+}
+
+// isExport reports whether a file can be read, and begins as an export does.
+func isExport(name string, next Export) bool {
 	f, err := os.Open(name)
 	if err != nil {
 		return false
@@ -64,20 +64,51 @@ func isExport(name string, writesTable bool, keyColumn string) bool {
 	}
 
 	start, _ := content.Peek(32)
-	if !bytes.HasPrefix(start, []byte("{")) {
-		return regexp.MustCompile(exportStart).Match(start)
+	switch {
+	case bytes.HasPrefix(start, []byte("{")):
+		return isJSONLines(content, next)
+	case regexp.MustCompile(exportStart).Match(start):
+		return true
+	case next.Format == files.Env:
+		return regexp.MustCompile(envExport).MatchReader(content)
+	case next.IsTable && IsDelimited(next.Format):
+		firstLine, err := content.ReadBytes('\n')
+		return err == nil && isExportedHeader(string(firstLine), next.KeyColumn)
 	}
+	return false
+}
 
-	// In JSON lines, the first line is a whole object, and another object follows. No YAML, INI or
-	// TOML file looks like that.
+// isJSONLines reports whether the first line is a whole object, and another object follows. No
+// YAML, INI or TOML file looks like that. A single line may be the user's own, and counts only if
+// it could be a row of the table that is exported next.
+func isJSONLines(content *bufio.Reader, next Export) bool {
 	firstLine, err := content.ReadBytes('\n')
 	if err != nil || !json.Valid(firstLine) {
 		return false
 	}
-	if next, err := content.ReadByte(); err == nil {
-		return next == '{'
+	if following, err := content.ReadByte(); err == nil {
+		return following == '{'
 	}
-	return writesTable && isExportedRow(firstLine, keyColumn)
+	return next.IsTable && isExportedRow(firstLine, next.KeyColumn)
+}
+
+// isExportedHeader reports whether a line could be the header of a CSV or TSV table with the given
+// key column. The other columns depend on the data, and may differ from one export to the next.
+func isExportedHeader(line, keyColumn string) bool {
+	if keyColumn == "" {
+		isText := !strings.ContainsFunc(line, func(r rune) bool { return r < '\t' })
+		return isText && !regexp.MustCompile(documentStart).MatchString(line)
+	}
+
+	firstField, _, _ := strings.Cut(keyColumn, ",")
+	isSeparator := func(r rune) bool { return strings.ContainsRune(",\t\n", r) }
+	for cell := range strings.FieldsFuncSeq(line, isSeparator) {
+		name := strings.Trim(cell, "\ufeff\"'")
+		if name == firstField || name == firstField+"_b64" {
+			return true
+		}
+	}
+	return false
 }
 
 // isExportedRow reports whether a line of JSON could be a row of a table with the given key column.
@@ -113,46 +144,4 @@ func uncompressed(f *os.File) (*bufio.Reader, error) {
 		return nil, err
 	}
 	return bufio.NewReader(content), nil
-}
-
-// IsBinary reports whether a regular file has a NUL byte near its start, which is how Git tells.
-// It looks inside a file that is compressed as its name says.
-func IsBinary(name string) bool {
-	f, err := os.Open(name)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	content, err := uncompressed(f)
-	if err != nil {
-		return false
-	}
-	start, _ := content.Peek(4096)
-	return bytes.IndexByte(start, 0) >= 0
-}
-
-// KeptPath returns the path at which ReplaceAndKeep keeps the file called name.
-func KeptPath(name string) string {
-	if target, err := filepath.EvalSymlinks(name); err == nil {
-		name = target
-	}
-	return ospath.Join(ospath.Dir(name), keptName(filepath.Base(name)))
-}
-
-func keptName(base string) string { return "." + base + ".before-export" }
-
-// keepOriginal gives a second name to a file that is about to be replaced, and returns that name.
-// If it can, it uses a hard link, which takes no space and has the same permissions as the file.
-//
-// As with sed -i.bak, the name is always the same, so a job cannot pile up copies, and any earlier
-// copy is removed. The name is hidden, so that a program that loads conf.d/* does not find it.
-func keepOriginal(dir *os.Root, name string) (kept string, err error) {
-	kept = keptName(name)
-	if err := dir.Remove(kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
-	if dir.Link(name, kept) == nil {
-		return kept, nil
-	}
-	return kept, dir.Rename(name, kept) // some file systems have no links
 }
