@@ -61,7 +61,7 @@ func (f *loadedFile) reportReading(s *session.Session, o *importOptions) {
 	showsNotes := s.ErrTerminal || !hasResultOnStdout
 
 	reading, isUncertain := f.records.Reading()
-	if isUncertain || f.records.MayHaveMisreadTOML() {
+	if isUncertain {
 		s.Tell(notice.Alert(reading))
 	} else if showsNotes {
 		s.Note(reading)
