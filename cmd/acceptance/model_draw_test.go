@@ -90,10 +90,10 @@ func (d drawer) command() modelCommand {
 	w := func(words ...string) []string { return words }
 	switch d.IntN(32) {
 	case 0, 1, 2:
-		return line(w("set"), d.maybe("--old"), d.maybe("--ttl", fmt.Sprintf("%ds", 1+d.IntN(20))), w(d.key(), d.value()))
+		return line(w("set"), d.maybe("--old"), d.maybe("--ttl", fmt.Sprintf("%ds", 1+d.IntN(20))), w("--", d.key(), d.value()))
 	case 3:
-		condition := [][]string{w("--if-absent"), w("--if-exists"), w("--if-value", d.value()), w("--if-rev", fmt.Sprint(d.IntN(d.revs+1)))}
-		return line(w("set"), condition[d.IntN(len(condition))], w(d.key(), d.value()))
+		condition := [][]string{w("--if-absent"), w("--if-exists"), w("--if-value=" + d.value()), w("--if-rev", fmt.Sprint(d.IntN(d.revs+1)))}
+		return line(w("set"), condition[d.IntN(len(condition))], w("--", d.key(), d.value()))
 	case 4:
 		return line(w("mset"), d.maybe("--if-absent"), w("--"), d.some(true))
 	case 5:
@@ -124,7 +124,7 @@ func (d drawer) command() modelCommand {
 		return line(w("undo"))
 	case 22:
 		way := [][]string{w("--rev", d.rev()), w("--to", d.rev()), w(fmt.Sprint(1 + d.IntN(4))), w("--key", d.key())}
-		return line(w("undo"), way[d.IntN(len(way))], d.maybe("-f"))
+		return line(w("undo", "-y"), way[d.IntN(len(way))], d.maybe("-f"))
 	case 23:
 		return line(w("history", d.key()))
 	case 24:
@@ -148,7 +148,7 @@ func (d drawer) command() modelCommand {
 // dry is a writing command that is to write nothing.
 func (d drawer) dry() []string {
 	return [][]string{
-		{"set", d.key(), d.value()},
+		{"set", "--", d.key(), d.value()},
 		{"del", "--", d.key()},
 		{"del", "-y", "--all"},
 		{"undo", "-f", "2"},

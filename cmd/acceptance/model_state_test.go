@@ -230,6 +230,8 @@ func (f *modelFlags) parse(name string, words []string) {
 			return
 		case w == "-y", w == "-f", w == "--old", w == "--if-absent", w == "--if-exists", w == "--all", w == "--reverse":
 			f.flags[w] = ""
+		case strings.HasPrefix(w, "--if-value="):
+			f.flags["--if-value"] = strings.TrimPrefix(w, "--if-value=")
 		case strings.HasPrefix(w, "--"):
 			i++
 			f.flags[w] = words[i]

@@ -46,7 +46,8 @@ func TestEditIndentsWideJSON(t *testing.T) {
 			old: indented, editor: addComma, seen: indented, stored: indented, kept: `{"n":1,}`, says: "nothing was written",
 		},
 		"forced comma":    {old: narrow, line: "edit -f r", editor: addComma, seen: narrow, stored: `{"n":1,}`, says: "OK rev 2"},
-		"comma in script": {old: narrow, line: ".read script", editor: addComma, seen: narrow, stored: `{"n":1,}`, says: "OK rev 2"},
+		"comma in script": {old: narrow, line: ".read script", editor: addComma, seen: narrow, stored: narrow, kept: `{"n":1,}`, says: "line 1:"},
+		"comma in array":  {old: "[1]", editor: `printf '[1,]' >"$1"`, seen: "[1]", stored: "[1]", kept: "[1,]", says: "line 1:"},
 		"plain text":      {old: narrow, editor: `echo '{{name}}' >"$1"`, seen: narrow, stored: "{{name}}", says: "OK rev 2"},
 		"JSON lines":      {old: narrow, editor: `printf '\n{}' >>"$1"`, seen: narrow, stored: narrow + "\n{}", says: "OK rev 2"},
 		"not UTF-8": {

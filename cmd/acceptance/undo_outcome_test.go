@@ -53,7 +53,7 @@ func TestUndoReportFitsScreen(t *testing.T) {
 		}
 		for _, command := range []string{"undo", "redo"} {
 			var out, errs bytes.Buffer
-			cmd.Run(t.Context(), []string{db, command}, terminal.Streams{
+			cmd.Run(t.Context(), []string{db, command, "-y"}, terminal.Streams{
 				In: strings.NewReader(""), Out: &out, Err: &errs, LookupEnv: variables(nil),
 				OutTerminal: command == "undo", ErrTerminal: true, Width: func() int { return 80 },
 			})

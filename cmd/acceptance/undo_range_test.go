@@ -154,13 +154,13 @@ func TestUndoBetweenPrintedTimes(t *testing.T) {
 	for _, c := range []struct {
 		flags    string // @ stands for the date and the hour.
 		reverted int
-		advice   string
+		advice   string // a part of the refusal
 	}{
-		{"--rev @00:10Z..@00:12Z", 2, "--rev 2..5 "},
+		{"--rev @00:10Z..@00:12Z", 0, "--rev 2..5 "},
 		{"--rev @00:10Z..@00:10Z", 0, "--rev 2..3 "},
-		{"--rev 3..@00:12Z", 1, "--rev 3..5 "},
-		{"--rev @00:10.200Z..@00:12.100Z", 2, "--rev 2..4 "},
-		{"--rev @00:20Z..", 2, "--rev 6..8 "},
+		{"--rev 3..@00:12Z", 0, "--rev 3..5 "},
+		{"--rev @00:10.200Z..@00:12.100Z", 0, "--rev 2..4 "},
+		{"--rev @00:20Z..", 0, "--rev 6..8 "},
 		{"--rev @00:10Z..@00:13Z", 4, ""},
 		{"--rev @00:10Z..@00:12Z --key k2", 1, ""},
 		{"--rev @00:10Z..@01Z", 5, ""},

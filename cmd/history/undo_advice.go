@@ -15,7 +15,7 @@ import (
 )
 
 // An undo may revert something other than the user meant: a count instead of a key, half of a
-// rename, or a transaction that someone else has just committed. This file recognizes such cases
+// rename, or a transaction that a worker has just committed. This file recognizes such cases
 // afterwards, and says how to put them right. Its notices are only advice, so it ignores errors.
 
 // noteNumericKey tells a person if the number of transactions that were undone is also the name of
@@ -78,30 +78,6 @@ func (r *renameSearch) restorableSource(ctx context.Context, target string, rev 
 	}
 	last, err := history.LastVersion(r.past, r.family, source)
 	return source, err == nil && last.Rev == rev
-}
-
-// undoOwnWrite is the advice for a user whose own write was not the last transaction.
-const undoOwnWrite = "undo KEY reverts the last change to one key"
-
-// warnOfOtherAuthor warns if one of the reverted revisions was not the user's own, and so probably
-// not meant. Its hint names undoRev, the revision of the undo, because redo works only until
-// somebody else writes.
-func warnOfOtherAuthor(ctx context.Context, s *session.Session, store dbconn.Reader, revs []engine.Rev, undoRev engine.Rev) {
-	for _, rev := range revs {
-		commit, err := store.Commit(ctx, rev)
-		if err != nil || !s.IsByAnother(commit) {
-			continue
-		}
-		s.Tell(otherAuthorWarning(s, commit))
-		if !s.Settings.DryRun {
-			s.Tell(notice.Note("to put it back", notice.Run("undo", "--rev", fmt.Sprint(undoRev))), notice.Tip(undoOwnWrite))
-		}
-		return
-	}
-}
-
-func otherAuthorWarning(s *session.Session, c engine.Commit) notice.Notice {
-	return notice.Warning(fmt.Sprintf("rev %d was written by %s, not by you (%s)", c.Rev, c.Author, s.Author()))
 }
 
 // noteRequeuedJob tells the user if one of the reverted revisions is the commit with which a worker

@@ -3,12 +3,13 @@ package history
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"kvsh/cmd/internal/changes"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -17,8 +18,9 @@ import (
 
 // A range given to undo --rev may hold more or fewer writes than the user thinks. It may include
 // the good writes of other authors, or miss a transaction that log prints with the same second as
-// one of its ends. This file warns of both. The range is r.Rev to r.Through, both inclusive, and a
-// write is "selected" if it passes --author and the flags that limit the keys.
+// one of its ends. This file notes the first case, and refuses the second. The range is r.Rev to
+// r.Through, both inclusive, and a write is "selected" if it passes --author and the flags that
+// limit the keys.
 
 // noteSeveralAuthors names the authors of the selected writes in a range, if there are several. The
 // writes of all but one may be good, and they cause no conflict because they are inside the range.
@@ -31,28 +33,38 @@ func noteSeveralAuthors(ctx context.Context, s *session.Session, r *undoRequest)
 	}
 }
 
-// warnOfSplitTimes warns if a range leaves out selected writes that log prints with the very time
-// of its start or its end. A time is an instant, so a range up to 08:00:05 excludes 08:00:05.2,
-// which log also prints as 08:00:05. If the range is empty, r.Rev and r.Through are 0.
-func warnOfSplitTimes(ctx context.Context, s *session.Session, r *undoRequest) {
+// checkSplitTimes returns an error if a range leaves out selected writes that log prints with the
+// very time of its start or its end. A time is an instant, so a range up to 08:00:05 excludes
+// 08:00:05.2, which log also prints as 08:00:05. If the range is empty, r.Rev and r.Through are 0.
+func checkSplitTimes(ctx context.Context, s *session.Session, r *undoRequest) error {
 	if !slices.ContainsFunc(strings.Split(r.span, ".."), hasSeconds) {
-		return
+		return nil
 	}
 
 	// Resolve the range again with both ends widened to whole seconds, and look at what that adds.
 	whole, err := spanQuery{text: r.span, isExact: true, coversPrintedTimes: true}.resolve(ctx, s)
 	if err != nil {
-		return
+		return nil // The exact range can still be reverted.
 	}
 
 	hasWrites := func(from, to engine.Rev) bool { return len(r.authorsBetween(ctx, s, from, to)) > 0 }
 	lacksStart := whole.From < r.Rev && hasWrites(whole.From, r.Rev-1)
 	lacksEnd := whole.To > r.Through && hasWrites(max(whole.From, r.Through+1), whole.To)
-	if lacksStart || lacksEnd {
-		last := changes.LastVisibleRev(ctx, s, whole.From, cmp.Or(whole.To, r.Through))
-		s.Warn(fmt.Sprintf("the range leaves out transactions that log shows with the same times; --rev %d..%d includes them",
-			whole.From, last))
+	if !lacksStart && !lacksEnd {
+		return nil
 	}
+
+	exact := *r
+	exact.DryRun = s.Settings.DryRun
+	wider := exact
+	wider.Rev, wider.Through = whole.From, changes.LastVisibleRev(ctx, s, whole.From, cmp.Or(whole.To, r.Through))
+	commands := []notice.Command{wider.command(s, r.conflictFlags()...)}
+	if exact.Rev != 0 {
+		commands = append(commands, exact.command(s, r.conflictFlags()...).WithLabel(notice.Indent+"or to leave them out"))
+	}
+	refusal := exit.Refusedf("the range leaves out transactions that log shows with the same times")
+	refusal.Hint = notice.Note("to include them", commands...)
+	return refusal
 }
 
 // authorsBetween returns the quoted and sorted names of the authors who have made selected writes

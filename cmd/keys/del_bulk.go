@@ -69,7 +69,7 @@ type bulkDeletion struct {
 }
 
 // deleteSelected asks for confirmation, deletes the selected keys, and prints how many there were.
-// If there were none, it returns exit.ErrNothingSelected, unless mayBeEmpty is set.
+// If there were none, it returns a negative answer, unless mayBeEmpty is set.
 func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector, mayBeEmpty bool) error {
 	if err := s.DB.CheckWritable(); err != nil {
 		return err
@@ -105,20 +105,33 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 	case result.spared > 1:
 		s.Alert(format.Plural(result.spared, "key") + " changed after the confirmation prompt and were not deleted")
 	}
+	if result.deleted == 0 {
+		return reportNothingDeleted(ctx, s, &sel, mayBeEmpty)
+	}
 	if err := s.Number("deleted", result.deleted); err != nil {
 		return err
-	}
-	if result.deleted == 0 {
-		sel.ExplainEmpty(ctx, s)
-		if mayBeEmpty {
-			return nil // The user only wants no such keys to be left.
-		}
-		return exit.ErrNothingSelected
 	}
 	if hasWarned {
 		offerUndoOfDeletion(s, result.write)
 	}
 	return s.Acknowledge(result.write)
+}
+
+// reportNothingDeleted prints the count 0, unless the selection is empty because of a mistake.
+func reportNothingDeleted(ctx context.Context, s *session.Session, sel *query.Selector, mayBeEmpty bool) error {
+	sel.ExplainEmpty(ctx, s)
+	if err := sel.CheckDoubts(ctx, s); err != nil {
+		return err
+	}
+	if err := s.Number("deleted", 0); err != nil {
+		return err
+	}
+	if mayBeEmpty {
+		return nil // The user only wants no such keys to be left.
+	}
+
+	// The status ends a script under set -e, whose author needs to know why.
+	return s.ConditionError(exit.NothingSelected("no keys selected; --ignore-missing makes that a success"))
 }
 
 // planDeletion counts the selected keys. It also returns a preview of them, or nil if the session

@@ -3,7 +3,6 @@ package keys
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -59,19 +58,7 @@ func (e *edit) editByHand(ctx context.Context, entries []edits.Entry) error {
 			return editErr
 		}
 	}
-	removeErr := os.RemoveAll(dir)
-	if err := errors.Join(editErr, removeErr); err != nil {
-		return err
-	}
-
-	// The write has succeeded. Point out a value that it has left as invalid JSON.
-	if e.isSingleValue() && format.IsJSON(old) {
-		edited := entries[0].Value
-		if !json.Valid(edited) || !utf8.Valid(edited) {
-			e.s.Alert("edit: the new value is not valid JSON, but the old one was")
-		}
-	}
-	return nil
+	return errors.Join(editErr, os.RemoveAll(dir))
 }
 
 // editAndWrite runs the editor, sets the new Value of each entry, and writes the entries.
@@ -85,7 +72,7 @@ func (e *edit) editAndWrite(ctx context.Context, d draft, entries []edits.Entry)
 		return err
 	}
 	if e.refusesTypos() {
-		if err := edits.CheckObject(d.old, text); err != nil {
+		if err := edits.CheckTypos(d.old, text); err != nil {
 			return err
 		}
 	}
@@ -101,11 +88,11 @@ func (e *edit) editAndWrite(ctx context.Context, d draft, entries []edits.Entry)
 	return e.write(ctx, entries)
 }
 
-// refusesTypos reports whether a typo that breaks a JSON object stops the write. It does for a
-// single value that is edited at the interactive prompt, unless --force or -y is given.
+// refusesTypos reports whether a typo that breaks a JSON object or array stops the write. It does
+// for a single value, unless the line vouches for the text.
 func (e *edit) refusesTypos() bool {
-	isOverridden := e.force || e.s.Settings.Yes
-	return e.s.IsTyped() && e.isSingleValue() && !isOverridden
+	isOverridden := e.force || e.s.Settings.Yes || e.s.Settings.IsLenient
+	return e.isSingleValue() && !isOverridden
 }
 
 // A draft describes the temporary file that the editor opens.

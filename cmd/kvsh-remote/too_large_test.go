@@ -42,8 +42,8 @@ func checkSplitHints(t *testing.T, url string, valueSize int) {
 	wantHint("each time: undo --rev 5 --prefix X", "undo")
 	wantHint("each time: undo -f --at 4 --prefix doc:X", "undo", "-f", "--prefix", "doc:", "--at", beforeDel)
 	mustRunKvsh(t, "", url, "--cf", "other", "set", "k", "v")
-	wantHint("each time: undo --rev 5..6 --prefix X", "undo", "2")
-	wantHint("--cf other", "--cf", "other", "undo", "2")
+	wantHint("each time: undo --rev 5..6 --prefix X", "undo", "-y", "2")
+	wantHint("--cf other", "--cf", "other", "undo", "-y", "2")
 	mustRunKvsh(t, "", url, "undo")
 	for _, prefix := range []string{"doc:a", "doc:b"} {
 		mustRunKvsh(t, "", url, "undo", "--rev", "5", "--prefix", prefix)

@@ -53,6 +53,26 @@ var undoMutants = []mutant{
 		tests: "^TestUndoOfRangesAgainstModel$",
 	},
 	{
+		name: "undo: a count needs -y", promise: "undo reverts only what was meant", file: "cmd/history/undo_confirm.go",
+		old: `if o.Last < 2 {`, new: `if true {`,
+		tests: "^TestScripts$/^undo_confirm$",
+	},
+	{
+		name: "undo: another author needs -y", promise: "undo reverts only what was meant", file: "cmd/history/undo_confirm.go",
+		old: `|| !s.IsByAnother(commit)`, new: `|| true`,
+		tests: "^TestScripts$/^undo_confirm$",
+	},
+	{
+		name: "undo: another family needs -y", promise: "undo reverts only what was meant", file: "cmd/history/undo_confirm.go",
+		old: `if outside == "" {`, new: `if true {`,
+		tests: "^TestScripts$/^undo_confirm$",
+	},
+	{
+		name: "undo: keep needs a range that ends", promise: "undo reverts only what was meant", file: "cmd/history/undo_flags.go",
+		old: `|| !r.isOpenEnded()`, new: `|| true`,
+		tests: "^TestScripts$/^undo_confirm$",
+	},
+	{
 		name: "undo: a range needs a start", promise: "an unset variable does not revert the whole history", file: "cmd/history/undo_flags.go",
 		old: `case text == "" || strings.HasPrefix(text, ".."):`, new: `case false && strings.HasPrefix(text, ".."):`,
 		tests: "^TestScripts$/^undo_range$",

@@ -286,11 +286,21 @@ func OperandsBeforeProgram(min, max int, must bool) cobra.PositionalArgs {
 	}
 }
 
+// IsGiven reports whether a line has a flag. A switch that is turned off, as in --stdin=false, does
+// not count.
+func IsGiven(c *cobra.Command, name string) bool {
+	f := c.Flags().Lookup(name)
+	if f == nil || !f.Changed {
+		return false
+	}
+	return f.Value.Type() != "bool" || f.Value.String() == "true"
+}
+
 // CheckExclusive returns an error if more than one of some flags is given.
 func CheckExclusive(c *cobra.Command, names ...string) error {
 	given := ""
 	for _, name := range names {
-		if !c.Flags().Changed(name) {
+		if !IsGiven(c, name) {
 			continue
 		}
 		if given != "" {

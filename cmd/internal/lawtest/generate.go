@@ -78,7 +78,7 @@ var generators = map[string]source{
 	"commit":    {weight: 6, form: afterBegin},
 	"try":       {weight: 3, form: underTry, needsFiles: true},
 	"undo":      {weight: 12, generate: (*generator).undo},
-	"redo":      {weight: 3, generate: fixed("redo")},
+	"redo":      {weight: 3, generate: fixed("redo", "-y")},
 	"forget":    {weight: 4, generate: (*generator).forget},
 	"memo":      {weight: 2, generate: (*generator).memo},
 	"work":      {weight: 2, generate: (*generator).work},
@@ -300,7 +300,7 @@ func (g *generator) undo() []string {
 	if !g.onServer {
 		ways = append(ways, words("--rev", g.rev()))
 	}
-	return slices.Concat(words("undo"), g.either(ways...), g.maybe(10, "-f"))
+	return slices.Concat(words("undo"), g.either(ways...), g.maybe(10, "-f"), words("-y"))
 }
 
 func (g *generator) forget() []string {

@@ -116,14 +116,14 @@ func (m *mirror) undo(author string) {
 		r := m.do("owner", "", args...)
 		m.compare(r, false)
 		if r.status == exit.Yes {
-			m.do("owner", "", "undo")
+			m.do("owner", "", "undo", "-y")
 		}
 	}
 
 	r := m.do("owner", "", append(args, "--merge")...)
 	m.compare(r, true)
 	for r.status == exit.Yes && m.r.IntN(4) == 0 {
-		m.do("owner", "", "undo")
+		m.do("owner", "", "undo", "-y")
 	}
 }
 

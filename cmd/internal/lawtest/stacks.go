@@ -302,7 +302,7 @@ func (m *stackModel) goBack(runner string, top, earlier *stack) *stack {
 
 // undoLast reverts the last step, which must have written something.
 func (m *stackModel) undoLast(runner string) {
-	_, records := m.do(runner, "", "undo")
+	_, records := m.do(runner, "", "undo", "-y")
 	for i, old := range m.current() {
 		values := flatten(records[i].value)
 		for _, path := range pathsOf(values, old) {
