@@ -121,7 +121,7 @@ func (d drawer) command() modelCommand {
 	case 20:
 		return line(w("compact"))
 	case 21:
-		return line(w("undo"))
+		return line(w("undo", "-y"))
 	case 22:
 		way := [][]string{w("--rev", d.rev()), w("--to", d.rev()), w(fmt.Sprint(1 + d.IntN(4))), w("--key", d.key())}
 		return line(w("undo", "-y"), way[d.IntN(len(way))], d.maybe("-f"))

@@ -105,11 +105,15 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 	case result.spared > 1:
 		s.Alert(format.Plural(result.spared, "key") + " changed after the confirmation prompt and were not deleted")
 	}
-	if result.deleted == 0 {
-		return reportNothingDeleted(ctx, s, &sel, mayBeEmpty)
-	}
 	if err := s.Number("deleted", result.deleted); err != nil {
 		return err
+	}
+	if result.deleted == 0 {
+		sel.ExplainEmpty(ctx, s)
+		if mayBeEmpty {
+			return nil // The user only wants no such keys to be left.
+		}
+		return nothingToDelete(s)
 	}
 	if hasWarned {
 		offerUndoOfDeletion(s, result.write)
@@ -117,20 +121,14 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 	return s.Acknowledge(result.write)
 }
 
-// reportNothingDeleted prints the count 0, unless the selection is empty because of a mistake.
-func reportNothingDeleted(ctx context.Context, s *session.Session, sel *query.Selector, mayBeEmpty bool) error {
-	sel.ExplainEmpty(ctx, s)
-	if err := sel.CheckDoubts(ctx, s); err != nil {
-		return err
+// nothingToDelete returns the answer for an empty selection. Its status ends a script of sh under
+// set -e, whose author needs to know why. But cron would mail a message after each quiet night, so
+// there is one only on a terminal, or in strict mode.
+func nothingToDelete(s *session.Session) error {
+	isWatched := s.ErrTerminal || s.Settings.Strict
+	if s.Origin != session.FromArgs || !isWatched {
+		return exit.ErrNothingSelected
 	}
-	if err := s.Number("deleted", 0); err != nil {
-		return err
-	}
-	if mayBeEmpty {
-		return nil // The user only wants no such keys to be left.
-	}
-
-	// The status ends a script under set -e, whose author needs to know why.
 	return s.ConditionError(exit.NothingSelected("no keys selected; --ignore-missing makes that a success"))
 }
 

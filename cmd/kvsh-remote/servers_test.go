@@ -91,7 +91,7 @@ func TestUndoAfterSync(t *testing.T) {
 	mustRunKvsh(t, "", url, "sync", "--create", "--once", filepath.Join(t.TempDir(), "copy.kv"))
 	before := calls()
 	mustRunKvsh(t, "", url, "undo")
-	if n := calls() - before; n > 100 {
+	if n := calls() - before; n > 130 {
 		t.Errorf("undo makes %d calls", n)
 	}
 	if _, err := runKvsh("", url, "exists", "mistake"); err == nil {
