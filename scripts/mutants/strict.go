@@ -50,8 +50,8 @@ var strictMutants = []mutant{
 		tests: "^TestEndCommand$",
 	},
 	{
-		name: "strict: a doubt about the flags stops any command", promise: refusesFirst, file: "cmd/root.go",
-		old: `err := s.DB.Refusal()`, new: `var err error`,
+		name: "strict: a swallowed flag stops any command", promise: refusesFirst, file: "cmd/root.go",
+		old: `err := cmdline.CheckSwallowedFlags(s, c)`, new: `var err error`,
 		tests: "^TestLawsOfStrictMode$",
 	},
 	{
@@ -76,7 +76,7 @@ var strictMutants = []mutant{
 	},
 	{
 		name: "strict: an undo keeps to the revision that it has checked", promise: "no write of another author is reverted", file: "cmd/history/undo_confirm.go",
-		old: `result, w, err := s.DB.Undo(ctx, o)`, new: "o.Rev = 0\n\tresult, w, err := s.DB.Undo(ctx, o)",
+		old: `o.Last, o.Rev = 0, u.checked.Revs[0]`, new: ``,
 		tests: "^TestStrictUndoBesideAWriter$",
 	},
 	{

@@ -162,11 +162,11 @@ func undoAndRedo(e *event) string {
 	w := e.clone()
 	defer w.remove()
 	path := w.path(e.step.db)
-	w.record(invocation{args: words(path, "undo", strconv.Itoa(e.after.rev-e.before.rev)), author: e.step.author})
+	w.record(invocation{args: words(path, "undo", "-y", strconv.Itoa(e.after.rev-e.before.rev)), author: e.step.author})
 	if diff := difference(e.before.data, w.read(path).data); diff != "" {
 		return "after undo, " + diff
 	}
-	w.record(invocation{args: words(path, "redo"), author: e.step.author})
+	w.record(invocation{args: words(path, "redo", "-y"), author: e.step.author})
 	if diff := difference(e.after.data, w.read(path).data); diff != "" {
 		return "after redo, " + diff
 	}
