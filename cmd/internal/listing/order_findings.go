@@ -10,7 +10,7 @@ import (
 
 // Values have no schema, so --sort learns what its fields hold only while it reads them. This file
 // collects those findings, and answers two questions from them: does every field exist, and in
-// which direction does each one sort? order_warnings.go derives the warnings.
+// which direction does each one sort? order_warnings.go decides if the result can be trusted.
 //
 // Each value has a field.Class: number, time, text or empty. A field.Tally counts values and keeps
 // one as an example. A placeholder is a text such as NA that stands for an unknown number.

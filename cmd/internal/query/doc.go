@@ -19,10 +19,10 @@
 //	doubt    a field.Doubt: why one comparison may not be what the user meant, as for "$90">5
 //	problem  an advice.Problem: a message about a test, derived from its doubts and its readings
 //
-// Package notice and CheckDoubts use "doubt" for something else: a notice that strict mode refuses.
-// A problem becomes such a notice if it IsLikelyMistake.
+// Package notice and CheckDoubts use "doubt" for something else: a notice that fails the command. A
+// problem becomes such a notice unless it MayBeMeant.
 //
-// # From a condition to a warning
+// # From a condition to a failure or a note
 //
 // As in package regexp, the parsed form is immutable and shared, and each goroutine has its own
 // machine. This is the path of count -w "name like 'A%' or age is null":
@@ -41,18 +41,17 @@
 //     keys (parallel.go). The result is the same as on one core.
 //  5. Problems in advice/problems.go turns the tree and the observations into a list. Here,
 //     advice/doubts.go adds "like is case-sensitive".
-//  6. warn.go prints the problems after the answer. If one is unsafe, del, edit and work refuse
-//     instead. Before it reports a field that no value has, unseen_fields.go searches the database
-//     for a similar name.
+//  6. warn.go fails the command if a problem is a likely mistake, or if it is unsafe and the command
+//     is del, edit or work. It prints the other problems as notes after the answer. Before it reports
+//     a field that no value has, unseen_fields.go searches the database for a similar name.
 //
-// # How to add a warning
+// # How to add a check
 //
-// For an operand that no value equals, add a case to misreading in advice/operands.go. After any
-// operator but =, that warning is also a refusal. For anything else, write a function that returns a
-// Problem, and call it from Problems. Set IsUnsafe only if a command must refuse. Strict mode
-// refuses any problem that has neither MayBeMeant nor IsAboutData.
+// For an operand that no value equals, add a case to misreading in advice/operands.go. For anything
+// else, write a function that returns a Problem, and call it from Problems. Set MayBeMeant if a
+// correct job can have the problem on some day, and IsUnsafe if del, edit and work must refuse even so.
 //
-// If the warning needs a new fact about the values, add a field to eval.TestObservations, set it in
+// If the check needs a new fact about the values, add a field to eval.TestObservations, set it in
 // observeField, and merge it beside the other fields. A test fails until it is merged. Finally, add
 // an example to warningExamples in warn_test.go.
 package query

@@ -3,13 +3,17 @@ package query
 import (
 	"context"
 	"math"
+	"strings"
 
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/query/advice"
 	"kvsh/cmd/internal/session"
+	"kvsh/engine"
 	"kvsh/format/field"
 )
 
 // A scan may miss a field that exists, because --limit or the pager has ended it early, or --where
-// has rejected the values with the field. So before a warning blames the name of a field, it looks
+// has rejected the values with the field. So before kvsh blames the name of a field, it looks
 // for that field in the database. The functions in this file read the range of keys of a Selector,
 // and ignore its --where and --limit.
 
@@ -49,12 +53,73 @@ func (sel *Selector) searchFirstValues(ctx context.Context, s *session.Session, 
 	return absent
 }
 
-// sampleFields returns the top-level fields of the first values in the range.
-func (sel *Selector) sampleFields(ctx context.Context, s *session.Session) (names []string) {
-	for e := range sel.firstEntries(ctx, s, sampleSize) {
-		field.Members(e.Value, func(quotedName, _ []byte) {
-			names = append(names, string(field.Value{Kind: field.String, Raw: quotedName}.Text()))
-		})
+// sampleFields returns the paths, down to a depth, of the fields that are typical for the range. It
+// takes them from the first values, and from the first value of each later kind of key.
+func (sel *Selector) sampleFields(ctx context.Context, s *session.Session, depth int) (paths []string) {
+	add := func(e engine.Entry) {
+		paths = advice.AppendPaths(paths, field.Parse(e.Value), "", depth)
 	}
-	return Unique(names)
+
+	n := 0
+	for e := range sel.firstEntries(ctx, s, sampleSize) {
+		add(e)
+		n++
+	}
+	if n == sampleSize {
+		sel.sampleKinds(ctx, s, add)
+	}
+	return Unique(paths)
+}
+
+// sampleKinds calls add with the first and the last entry of the range, and with the first entry of
+// each kind of key between them. Each of these entries costs one lookup.
+func (sel *Selector) sampleKinds(ctx context.Context, s *session.Session, add func(engine.Entry)) {
+	maxLookups := 200
+	if dbpath.IsURL(s.Path()) {
+		// Each lookup is a round trip.
+		maxLookups = maxKinds
+	}
+
+	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) {
+		r.Limit = 1
+		lookUp := func() (key string) {
+			for e, err := range tx.Scan(r) {
+				if err == nil {
+					add(e)
+					key = strings.Clone(e.Key)
+				}
+			}
+			return key
+		}
+
+		r.Reverse = true
+		last := lookUp()
+		r.Reverse = false
+		key := lookUp()
+
+		// What all keys have in common, such as app: in app:order:1 and app:user:1, names no kind.
+		shared := 0
+		for shared < min(len(key), len(last)) && key[shared] == last[shared] {
+			shared++
+		}
+		for n := 0; n < maxLookups && key != "" && key < last; n++ {
+			r.From = startOfNextKind(key, shared)
+			key = lookUp()
+		}
+	})
+}
+
+// startOfNextKind returns a lower bound for the keys that follow key and are of another kind. The
+// name of a kind ends at the first separator or digit after the first skip bytes. So the bound for
+// user:1 is "user;", and for order17 it is "order:".
+func startOfNextKind(key string, skip int) string {
+	i := strings.IndexAny(key[skip:], Separators+"0123456789")
+	if i < 0 {
+		return key + "\x00"
+	}
+	name, end := key[:skip+i], key[skip+i]
+	if !strings.ContainsRune(Separators, rune(end)) {
+		end = '9'
+	}
+	return name + string(end+1)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/dbconn/past"
+	"kvsh/cmd/internal/query/advice"
 	"kvsh/cmd/internal/query/glob"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
@@ -12,20 +13,22 @@ import (
 )
 
 // A word such as job[1] can be both the name of a key and a glob, which here matches job1. del
-// prefers the key, while the PATTERN operand of a command is always a glob. This file warns where
-// the two readings select different keys. The warnings depend on the data, so strict mode does not
-// refuse a command because of them (see notice.Notice.IsDoubt).
+// prefers the key, while the PATTERN operand of a command is always a glob. This file fails a command
+// if the two readings select different keys.
 
-// warnIfPatternIsKey warns if the pattern is also a key, unless it matches exactly that key. It
-// skips a pattern with a star that matches its own text, as job:* does.
-func (sel *Selector) warnIfPatternIsKey(ctx context.Context, s *session.Session) {
+// checkPatternIsNoKey raises a doubt if the pattern is also a key, unless it matches exactly that
+// key. It skips a pattern with a star that matches its own text, as job:* does. It reads only once
+// for a pattern, and not at all if it is too late to fail the command.
+func (sel *Selector) checkPatternIsNoKey(ctx context.Context, s *session.Session) {
 	word, escaped := sel.Pattern, glob.Escape(sel.Pattern)
-	if word == escaped {
+	if word == escaped || word == sel.checkedPattern || !s.DB.RefusesDoubts() {
 		return
 	}
+	sel.checkedPattern = word
+
 	matchesItself := glob.Match(ctx, []byte(word), []byte(word))
 	if matchesItself && strings.Contains(word, "*") {
-		// An everyday pattern such as job:* must not cost another read, so del warns instead.
+		// An everyday pattern such as job:* must not cost another read, so only del checks it.
 		return
 	}
 
@@ -36,14 +39,17 @@ func (sel *Selector) warnIfPatternIsKey(ctx context.Context, s *session.Session)
 		isKey = true
 	}
 	if isKey && (!matchesItself || sel.otherMatch(ctx, s) != "") {
-		s.Warn(quote.Word(word) + " was read as a glob, but is also a key; to select that key, write " + spell(s, escaped))
+		raise(s, advice.Problem{
+			Text: quote.Word(word) + " is both a glob and a key",
+			Hint: "for the key, write " + spell(s, escaped) + "; for the glob, use --regex",
+		})
 	}
 }
 
-// WarnIfKeyIsPattern warns if an operand that del has taken for a key matches other keys as a glob.
-// A scheduled job may delete such a key on purpose, so -q hides the warning unless -y suggests a
-// bulk delete. hasSelection says that the line has a flag such as --limit. Such a flag cannot be
-// combined with --exact, so the warning then suggests escaping the key.
+// WarnIfKeyIsPattern checks whether an operand that del has taken for a key matches other keys as a
+// glob. If -y suggests a bulk delete, that fails the command. Otherwise it is worth only a note,
+// because a scheduled job may delete such a key on purpose. hasSelection says that the line has a
+// flag such as --limit. Such a flag cannot be combined with --exact, so the key must be escaped.
 func WarnIfKeyIsPattern(ctx context.Context, s *session.Session, key string, hasSelection bool) {
 	if s.Settings.Quiet && !s.Settings.Yes {
 		return
@@ -54,12 +60,23 @@ func WarnIfKeyIsPattern(ctx context.Context, s *session.Session, key string, has
 		return
 	}
 
-	remedy := "add --exact"
-	if hasSelection {
-		remedy = "write " + spell(s, glob.Escape(key))
+	p := advice.Problem{
+		Text: quote.Word(key) + " is both a key and a glob that matches " + quote.Word(other),
+		Hint: "for the key, add --exact",
 	}
-	s.Warn(quote.Word(key) + " was read as a key, but is also a glob that matches " + quote.Word(other) +
-		"; if you mean the key, " + remedy)
+	if hasSelection {
+		p.Hint = "for the key, write " + spell(s, glob.Escape(key))
+	}
+	if strings.Contains(key, "*") {
+		// Two stars match what one does.
+		p.Hint += "; for the glob, write " + spell(s, strings.Replace(key, "*", "**", 1))
+	}
+
+	if s.Settings.Yes {
+		raise(s, p)
+	} else {
+		s.Note(p.Text + ", and was read as the key; " + p.Hint)
+	}
 }
 
 // otherMatch returns a key that matches the pattern but is not spelled like it, or "". It tests only
@@ -76,7 +93,7 @@ func (sel *Selector) otherMatch(ctx context.Context, s *session.Session) (other 
 	matches := r.Match
 	r.Match, r.Limit, r.KeysOnly = nil, maxKeys, true
 
-	// Ignore errors, which cost only the warning.
+	// Ignore errors, which cost only the check.
 	_ = past.View(ctx, s.DB.Reader(), sel.At, func(tx engine.Tx) error {
 		for e, err := range s.DB.Family(tx).Scan(r) {
 			if err != nil {

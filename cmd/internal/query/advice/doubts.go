@@ -20,7 +20,7 @@ import (
 // answering three questions about each doubt:
 //
 //	deservesWarning  Is it worth a message, now that all values are known?
-//	provesMistake    Is it so suspicious that the message is printed even with -q?
+//	provesMistake    Is it so suspicious that the command fails?
 //	describeDoubt    What does the message say?
 //
 // A test is one comparison of --where, such as total>5, and its terms are its operands.
@@ -35,6 +35,9 @@ func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservat
 		p := describeDoubt(tree, test, doubt, doubtful)
 		p.IsUnsafe = seen.RiskySelected[doubt].N > 0
 		p.MayBeMeant = !provesMistake(test, seen, doubt)
+		if doubt == field.Keyword && isOrdinaryNone(test) {
+			p.MayBeMeant, p.IsSuspicious = true, true
+		}
 		p.IsAboutData = doubt == field.Incomparable
 		all = append(all, p.about(test))
 	}
@@ -66,7 +69,7 @@ func deservesWarning(test *syntax.Test, seen *eval.TestObservations, doubt field
 }
 
 // provesMistake reports whether a doubt points to a mistake, as opposed to something that a correct
-// query meets in ordinary data. Only then is its warning printed with -q.
+// query meets in ordinary data. Only then does the command fail.
 func provesMistake(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
 	doubtful := seen.Doubtful[doubt]
 	switch doubt {
@@ -91,6 +94,12 @@ func provesMistake(test *syntax.Test, seen *eval.TestObservations, doubt field.D
 	return true
 }
 
+// isOrdinaryNone reports whether the only operand is none in lower case. Unlike None and NULL, that
+// is a common value, as in auth=none, which no record need have on a given day.
+func isOrdinaryNone(test *syntax.Test) bool {
+	return len(test.Terms) == 1 && test.Terms[0].Text == "none"
+}
+
 // namesTime reports whether the name of a field suggests that it holds times.
 func namesTime(name string) bool {
 	lower := strings.ToLower(name)
@@ -113,18 +122,16 @@ func describeDoubt(tree *syntax.Tree, test *syntax.Test, doubt field.Doubt, t fi
 	case field.AsText:
 		p.Text = "the field holds numbers or times, but " + values + " had to be compared as text" + example
 		p.Hint = "write a number like 1200.5, or a time like 2026-11-03 or -7d; after = and !=, double quotes force a text comparison"
-		if hasBareNow(test) {
-			p.Hint = bareNowHint
-		}
 	case field.Keyword:
 		p.Text = "no value has exactly this text, but it may be meant to match " + values + example
-		p.Hint = "null, in lower case, matches an empty field, and FIELD= also a missing one; true and false must be spelled as in the data"
+		p.Hint = "null, in lower case, matches an empty field, and FIELD= also a missing one; true and false must be spelled as in the data; " +
+			"if you mean the text, put it in double quotes"
 	case field.TextOrder:
 		p.Text = "dates, times, amounts and versions in this form are compared as text, where 10 comes before 9; that affects " + values + example
 		p.Hint = cmp.Or(ConversionHint(t), "kvsh orders numbers like 1200.5 and times like 2026-11-03; convert the field, or select with a glob")
 	case field.LetterCase:
 		p.Text = "like is case-sensitive, and case alone decides the result for " + values + example
-		p.Hint = "ilike ignores case; to match case without this warning, use a glob like 'name=A*'"
+		p.Hint = "ilike ignores case; to match case without this note, use a glob like 'name=A*'"
 	case field.BoolAsNumber:
 		p.Text = "true is not 1 and false is not 0, which decides the result for " + values + example
 		p.Hint = "write true or false, spelled as in the data; if you mean only the number, put it in double quotes"
@@ -142,14 +149,18 @@ func describeDoubt(tree *syntax.Tree, test *syntax.Test, doubt field.Doubt, t fi
 	return p
 }
 
+// UnreadableHint is the hint for a value whose fields cannot be read.
+const UnreadableHint = "the value looks like a JSON object but does not parse, perhaps because of NaN; -w 'value!=*{*' leaves such values out"
+
 // describeIncomparable returns the text and the hint for values that could not be compared with the
 // operand of a test, as "NA" cannot with a number.
 func describeIncomparable(test *syntax.Test, t field.Tally) Problem {
 	p, example := Problem{Text: format.HumanPlural(t.N, "value") + " cannot be compared"}, Example(t)
-	switch class := test.Terms[0].Operand.Class(); {
+	class := test.Terms[0].Operand.Class()
+	switch {
 	case t.IsUnreadable:
 		p.Text += example
-		p.Hint = "the value looks like a JSON object but does not parse, perhaps because of NaN; -w 'value!=*{*' leaves such values out"
+		p.Hint = UnreadableHint
 		return p
 	case class == field.NumberClass:
 		p.Text += " with a number" + example
@@ -162,7 +173,9 @@ func describeIncomparable(test *syntax.Test, t field.Tally) Problem {
 		p.Hint = "write a number like 1200.5, or a time like 2026-11-03 or -7d; another -w can leave these values out"
 	}
 
-	if !field.IsNumber([]byte(t.Text)) {
+	if t.IsFigure && test.Orders() && class != field.TextClass {
+		p.Hint = SkippedHint(test.Field, class, t)
+	} else if !field.IsNumber([]byte(t.Text)) {
 		p.Hint = cmp.Or(ConversionHint(t), p.Hint)
 	}
 	return p
@@ -198,9 +211,35 @@ func Example(t field.Tally) string {
 	return intro + quote.Word(t.Text) + " in key " + quote.Word(t.Key)
 }
 
-// SkippedText says that the values of a field were left out because they are not of a class.
+// SkippedText says that some values of a field are not of a class.
 func SkippedText(name string, class field.Class, skipped field.Tally) string {
+	return fmt.Sprintf("%s of %s cannot be read as a %s%s", format.HumanPlural(skipped.N, "value"), quote.Word(name), class, Example(skipped))
+}
+
+// LeftOutText is like SkippedText, for a result that stands without those values.
+func LeftOutText(name string, class field.Class, skipped field.Tally) string {
 	return fmt.Sprintf("left out %s of %s that cannot be read as a %s%s", format.HumanPlural(skipped.N, "value"), quote.Word(name), class, Example(skipped))
+}
+
+// SkippedHint says how to convert or leave out the values of a field that look like figures, but are
+// not of a class.
+func SkippedHint(name string, class field.Class, skipped field.Tally) string {
+	if skipped.IsUnreadable {
+		return UnreadableHint
+	}
+
+	// Suggest a glob for all values like the example, if that leaves out the example itself.
+	exclusion := name + `!="` + skipped.Text + `"`
+	hasOtherCharacters := strings.Trim(skipped.Text, "0123456789.-") != ""
+	switch {
+	case class == field.NumberClass && hasOtherCharacters:
+		exclusion = name + "!=*[!0-9.-]*"
+	case class == field.TimeClass && slashedDate().MatchString(skipped.Text):
+		exclusion = name + " not in ?/*,??/*"
+	}
+
+	conversion := cmp.Or(ConversionHint(skipped), "kvsh reads numbers like 1200.5 and times like 2026-11-03")
+	return conversion + "; to leave such values out, add -w " + quote.ForSh(exclusion)
 }
 
 // These match texts such as $1,200 or 12%, 1/31/2026, and 9:30.

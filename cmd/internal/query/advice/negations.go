@@ -9,23 +9,30 @@ import (
 	"kvsh/format/field"
 )
 
-// This file finds two slips that make != select the very values that it was meant to leave out:
+// This file finds three slips that make != select values that it was not meant to select:
 //
 //	status!=Open                  also selects "open"
+//	status!=open                  also selects a counter, which is no record
 //	status!=open or status!=paid  selects every value
 //
-// Their problems are never marked IsUnsafe, which would make a command such as del refuse. The
-// condition is valid, and a script written for an earlier release may rely on it.
+// The first two are the accidents of package eval. They make del and edit refuse, and work skip the
+// job. The third fails every command.
 
-// OtherCase returns a problem for each negation that has selected a value only because of its
-// letter case, as status!=Open selects "open". It covers != and "not in" with a short list, and
-// skips operands in double quotes.
-func OtherCase(tree *syntax.Tree, observed *eval.Observations) (all []Problem) {
+// Accidents returns a problem for each negation that has selected a value by accident. Letter case
+// is checked for != and for "not in" with a short list, unless the operand is in double quotes.
+func Accidents(tree *syntax.Tree, observed *eval.Observations) (all []Problem) {
 	for i, test := range tree.Tests {
-		if value := observed.Tests[i].OtherCase; value != "" {
+		seen := &observed.Tests[i]
+		if seen.OtherCase != "" {
 			all = append(all, Problem{
-				Text: "this also selects " + quote.Word(value) + ", which differs only in letter case",
+				Text: "this also selects " + quote.Word(seen.OtherCase) + ", which differs only in letter case",
 				Hint: "spell it as in the data, or use not ilike; if you mean exactly this text, put it in double quotes",
+			}.about(test))
+		}
+		if seen.PlainKey != "" {
+			all = append(all, Problem{
+				Text: "this also selects the key " + quote.Word(seen.PlainKey) + ", whose value is no record",
+				Hint: "select the records with a pattern or --prefix; to include plain values, replace this test with " + withEmptyFields(test, seen),
 			}.about(test))
 		}
 	}

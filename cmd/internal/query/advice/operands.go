@@ -17,10 +17,10 @@ import (
 // language:
 //
 //	condition              in kvsh, it                  consequence
-//	email <> lower(email)  compares with a text         del, edit and work refuse
-//	total <> price * qty   compares with a glob         del, edit and work refuse
-//	score = '?'            compares with a glob         a warning, since this is documented
-//	age <> 30              selects keys without an age  a warning, since this is documented
+//	email <> lower(email)  compares with a text         the command fails
+//	total <> price * qty   compares with a glob         the command fails
+//	score = '?'            compares with a glob         a note, but del, edit and work refuse
+//	age <> 30              selects keys without an age  a note, since this is documented
 //
 // operandProblems finds conditions like the first two, and SQLDifferences finds the last two. A
 // test is one comparison, and a term is one of its operands. The parser has recorded what else each
@@ -35,6 +35,16 @@ func operandProblems(test *syntax.Test, seen *eval.TestObservations) (all []Prob
 	// select keys by mistake, so del, edit and work must refuse.
 	selectsOtherValues := test.IsNegated || test.Operator != "="
 	for _, term := range test.Terms {
+		if isListOfStrings(term) && seen.ArraySeen && test.IsNegated {
+			// Some values may hold this very text, as after an import from CSV. The arrays still differ.
+			all = append(all, Problem{
+				Text:       quote.Word(term.Text) + " is a text, which no array equals",
+				Hint:       elementsHint,
+				IsUnsafe:   true,
+				MayBeMeant: seen.Terms[term.ID].Matched || !hasMatchedItem(seen, term),
+			}.about(test))
+			continue
+		}
 		if seen.Terms[term.ID].Matched {
 			continue
 		}
@@ -45,6 +55,20 @@ func operandProblems(test *syntax.Test, seen *eval.TestObservations) (all []Prob
 	}
 	return all
 }
+
+// isListOfStrings reports whether a term is a list of another language in double quotes, such as
+// "['admin']". A text such as "[draft]" may well be an element.
+func isListOfStrings(term *syntax.Term) bool {
+	isForeignList := term.Quoting == field.DoubleQuoted && term.AsList != nil
+	return isForeignList && strings.ContainsAny(term.Text, `'"`)
+}
+
+// hasMatchedItem reports whether some value equals an item that a term would have as a list.
+func hasMatchedItem(seen *eval.TestObservations, term *syntax.Term) bool {
+	return slices.ContainsFunc(term.AsList, func(item *syntax.Term) bool { return seen.Terms[item.ID].Matched })
+}
+
+const elementsHint = "to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'"
 
 // misreading explains an operand that no value equals, if it makes sense in the syntax of another
 // language. An operand can fit several explanations, and the first one wins: "a or b=c" holds a
@@ -169,8 +193,7 @@ func meantAsList(seen *eval.TestObservations, term *syntax.Term) (p Problem, ok 
 	switch {
 	case term.IsInBrackets() && seen.ArraySeen:
 		p.Text = fmt.Sprintf("some values are or contain %s, but do not equal %s", item, operand)
-		p.Hint = "to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'; " +
-			"an element that has brackets needs double quotes; for a whole array, take the keys from list"
+		p.Hint = elementsHint + "; for an element that has brackets, use like; for a whole array, take the keys from list"
 	case term.Quoting == field.Bare || term.IsArray():
 		p.Text = fmt.Sprintf("no value is %s, but some are %s", operand, item)
 		p.Hint = "for several values, write 'FIELD in a,b' or 'FIELD not in a,b'; for one value, put it in double quotes"
@@ -205,8 +228,8 @@ func continuesOperator(test *syntax.Test, term *syntax.Term) bool {
 // computesWithNow reports whether a test orders values by a term such as now()-1h. As a text, it
 // comes after every date.
 func computesWithNow(test *syntax.Test, term *syntax.Term) bool {
-	rest, hasNow := strings.CutPrefix(strings.ToLower(term.Text), "now()")
-	isArithmetic := hasNow && strings.ContainsAny(rest, "+-")
+	rest, hasNow := strings.CutPrefix(strings.ToLower(term.Text), "now")
+	isArithmetic := hasNow && strings.IndexAny(strings.TrimLeft(rest, "() "), "+-") == 0
 	return isArithmetic && test.Orders() && term.Quoting == field.Bare
 }
 
@@ -241,6 +264,7 @@ func SQLDifferences(tree *syntax.Tree, observed *eval.Observations) (all []Probl
 					Text:       quote.Word(term.Text) + " is in single quotes, so it is a glob, which also matches " + quote.Word(matches.OtherMatch),
 					Hint:       "use double quotes for the exact text, or no quotes for the glob",
 					MayBeMeant: !matches.TextMatched,
+					IsUnsafe:   true,
 				}.about(test))
 			}
 		}

@@ -18,11 +18,6 @@ import (
 // A test is one comparison of --where, and its terms are its operands. It "orders" values if its
 // operator is <, <=, >, >= or between.
 
-const bareNowHint = "now is only a word; for the present, write now()"
-
-// hasBareNow reports whether a test orders values by the word now, which probably means the present.
-func hasBareNow(test *syntax.Test) bool { return ordersByWord(test, "now") }
-
 // ordersByWord reports whether a test orders values by a word that has no quotes.
 func ordersByWord(test *syntax.Test, word string) bool {
 	isWord := func(term *syntax.Term) bool {
@@ -38,8 +33,8 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 		return false
 	}
 
-	// The words now and today show that the user means times, so any number or date counts.
-	if hasBareNow(test) || ordersByWord(test, "today") {
+	// The word today shows that the user means times, so any number or date counts.
+	if ordersByWord(test, "today") {
 		if text := field.GetOne(value, test.Field).Text(); field.IsNumber(text) || eval.LooksLikeDate(text) {
 			return true
 		}
@@ -53,7 +48,7 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 	case field.AsText:
 		// A number or a time was compared with a word.
 		_, isTime := field.TimeOf(o.Value)
-		if hasBareNow(test) || deservesWarning(test, seen, field.AsText) {
+		if deservesWarning(test, seen, field.AsText) {
 			return isTime
 		}
 		// Most values are words, or the operand has matched one. So a number is more likely an ID
@@ -71,17 +66,12 @@ func SkippedJob(test *syntax.Test, o eval.Outcome, key string) Problem {
 		var skipped field.Tally
 		skipped.Add(key, o.Value)
 		hint = cmp.Or(ConversionHint(skipped), hint)
-	} else if hasBareNow(test) {
-		hint = bareNowHint
 	}
 	return Problem{Text: "skipping jobs whose time would be compared as text, such as " + quote.Word(key), Hint: hint}.about(test)
 }
 
-// HasMisreadTime reports whether a test has compared times with the bare word now, or has compared
-// a time operand with a value that looks like a date or a number but cannot be read as a time.
+// HasMisreadTime reports whether a test has compared a time operand with a value that looks like a
+// date or a number but cannot be read as a time.
 func HasMisreadTime(test *syntax.Test, seen *eval.TestObservations) bool {
-	if hasBareNow(test) {
-		return seen.Doubtful[field.AsText].N > 0 && deservesWarning(test, seen, field.AsText)
-	}
 	return seen.Doubtful[field.Incomparable].IsFigure && test.OrdersTimes()
 }

@@ -28,6 +28,10 @@ type Outcome struct {
 	Doubt field.Doubt
 	Value field.Value
 
+	// IsAccident means that a negation is true only because of letter case, or because the value is
+	// no record. It is set only if the entry is selected.
+	IsAccident bool
+
 	// isRisky means that acting on the outcome may be a mistake. It is false if the only doubts are
 	// about values that clearly differ from the operand, as "timeout" does from 200.
 	isRisky bool
@@ -41,6 +45,7 @@ func (o *Outcome) isCertain() bool { return o.Doubt == field.NoDoubt || o.Doubt 
 func (o *Outcome) reset() {
 	o.IsTrue = false
 	o.Doubt = field.NoDoubt
+	o.IsAccident = false
 	o.isRisky = false
 }
 

@@ -44,7 +44,7 @@ func parseComparison(text, name, operator, operand string, now time.Time) (*Test
 	}
 
 	// price>cost compares price with the word "cost". If the values turn out to have a field of
-	// that name, a warning will say that a test cannot compare two fields.
+	// that name, package advice says that a test cannot compare two fields.
 	if test.Terms[0].mayBeFieldName() && operand != test.Field {
 		test.OperandField = operand
 	}
@@ -148,8 +148,7 @@ func (test *Test) checkUnquotedItem(item string) error {
 	return nil
 }
 
-// nowCall is the operand for the present, in any letter case. Without its parentheses, now is an
-// ordinary word, with which scripts may compare text.
+// nowCall is the operand for the present, in any letter case. Its parentheses are optional.
 const nowCall = "now()"
 
 // addTerm adds an operand, given without its quotes, to a test whose Operator is set.
@@ -170,10 +169,10 @@ func (test *Test) addTerm(text string, quoting field.Quoting, now time.Time) err
 		}
 	}
 
-	// After = and !=, now() stays a text. No stored time equals the present, but a table of column
+	// After = and !=, now stays a text. No stored time equals the present, but a table of column
 	// defaults has that text.
-	isNowCall := quoting == field.Bare && strings.EqualFold(text, nowCall)
-	if isNowCall && test.Orders() {
+	namesPresent := strings.EqualFold(text, nowCall) || strings.EqualFold(text, "now")
+	if namesPresent && quoting == field.Bare && test.Orders() {
 		term.Operand = field.InstantOperand(text, now)
 		term.isNow = true
 	}

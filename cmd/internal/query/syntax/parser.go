@@ -48,6 +48,7 @@ type parser struct {
 	tests        []*Test // the tests read so far; an element may be nil if err is set
 	firstOperand string  // the first operand of the first test, with its quotes; "" for "is null"
 	lastFactor   string  // the text from the start of the latest factor
+	hasNullTest  bool    // some test is "is null" or "is not null"
 	failed       bool    // the text is not a complete formula
 	err          error   // the first error in a well-formed test, or too deep a nesting
 }
@@ -130,6 +131,7 @@ func (p *parser) predicate(start, name string) (*Test, error) {
 			operator = "!="
 		}
 		p.require(p.keyword("null"))
+		p.hasNullTest = true
 		return parseComparison(p.since(start), name, operator, "", p.now)
 	}
 
