@@ -37,6 +37,9 @@ func querySession(t *testing.T) func(words ...string) (out, errs string, code in
 		if flushErr := s.Data.Flush(); flushErr != nil {
 			t.Fatal(flushErr)
 		}
+		if exit.Status(err) == exit.Refused {
+			stderr.WriteString(exit.Message(err))
+		}
 		return stdout.String(), stderr.String(), exit.Status(err)
 	}
 }
@@ -254,6 +257,21 @@ func TestLawQueriesMatchModel(t *testing.T) {
 	})
 }
 
+// selectKeys returns the keys that some flags select, a line for each. If list fails because the
+// selection looks like a mistake, it asks grep, which prints its matches before it fails.
+func selectKeys(t *testing.T, run queryRunner, flags ...string) (keys, errs string, isRefused bool) {
+	t.Helper()
+	keys, errs, code := run(append([]string{"list"}, flags...)...)
+	if code == exit.Yes {
+		return keys, errs, false
+	}
+	if code != exit.Refused || keys != "" {
+		t.Errorf("list %q = %q, exit status %d, %q", flags, keys, code, errs)
+	}
+	keys, _, _ = run(append([]string{"grep", "-l", "."}, flags...)...)
+	return keys, errs, true
+}
+
 func checkFilter(t *testing.T, r *rand.Rand, run queryRunner, rows []queryRow) {
 	operator := oneOf(r, "=", "!=", " in ", " not in ", "<", "<=", ">", ">=")
 	wanted, isOrder := map[string][]int{"<": {-1}, "<=": {-1, 0}, ">": {1}, ">=": {0, 1}}[operator]
@@ -280,16 +298,19 @@ func checkFilter(t *testing.T, r *rand.Rand, run queryRunner, rows []queryRow) {
 			isRisky = isRisky || row.mayMeanOperand(operands)
 		}
 	}
-	out, errs, _ := run("list", "-w", test)
+	out, errs, isRefused := selectKeys(t, run, "-w", test)
 	if !slices.Equal(strings.Fields(out), want) {
 		t.Errorf("list -w %q = %q, want %q", test, strings.Fields(out), want)
 	}
 	warning := fmt.Sprintf(": %d value", incomparable)
-	if warned := strings.Contains(errs, "cannot be compared"); warned != (incomparable > 0) || (warned && !strings.Contains(errs, warning)) {
+	warned := strings.Contains(errs, "cannot be compared")
+	hasOtherFailure := isRefused && !warned
+	isMiscounted := warned != (incomparable > 0) || (warned && !strings.Contains(errs, warning))
+	if isMiscounted && !hasOtherFailure {
 		t.Errorf("list -w %q warns %q, but %d values cannot be compared", test, errs, incomparable)
 	}
 	slices.Reverse(want)
-	if out, _, _ := run("list", "--reverse", "-w", test); !slices.Equal(strings.Fields(out), want) {
+	if out, _, _ := selectKeys(t, run, "--reverse", "-w", test); !slices.Equal(strings.Fields(out), want) {
 		t.Errorf("list --reverse -w %q = %q, want %q", test, strings.Fields(out), want)
 	}
 	if negated && isRisky {
@@ -324,9 +345,15 @@ func checkSort(t *testing.T, r *rand.Rand, run queryRunner, rows []queryRow) {
 		for _, row := range sorted[:oneOf(r, 3, len(rows))] {
 			want = append(want, row.key)
 		}
-		out, _, _ := run(append([]string{"list", "--limit", strconv.Itoa(len(want)), "--sort"}, flags...)...)
-		if !slices.Equal(strings.Fields(out), want) {
-			t.Errorf("list --sort %q = %q, want %q", flags, strings.Fields(out), want)
+		out, errs, _ := run(append([]string{"list", "--limit", strconv.Itoa(len(want)), "--sort"}, flags...)...)
+		got := strings.Fields(out)
+		if strings.Contains(errs, "is mostly of type") && out == "" {
+			// A limit fails among values of several types, but the complete order does not.
+			out, _, _ = run(append([]string{"list", "--sort"}, flags...)...)
+			got = strings.Fields(out)[:len(want)]
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("list --sort %q = %q, want %q", flags, got, want)
 		}
 	}
 }
@@ -344,6 +371,13 @@ func checkSum(t *testing.T, run queryRunner, rows []queryRow) {
 		}
 	}
 	out, errs, code := run("sum", "v")
+	if code == exit.Refused {
+		// Some of the skipped values look like figures, as times do.
+		if out != "" || !strings.HasPrefix(strings.TrimPrefix(errs, "sum: "), fmt.Sprintf("%d value", skipped)) {
+			t.Errorf("sum v = %q and fails with %q, but %d values are no numbers", out, errs, skipped)
+		}
+		return
+	}
 	got, ok := new(big.Rat).SetString(strings.TrimSpace(out))
 	if (numbers > 0 && (!ok || got.Cmp(want) != 0)) || (numbers == 0 && code != exit.No) {
 		t.Errorf("sum v = %q, exit status %d, want %s", out, code, want.FloatString(20))

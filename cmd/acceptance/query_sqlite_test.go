@@ -280,8 +280,8 @@ func TestLawFormulasMatchSQLite(t *testing.T) {
 		}
 		answers := strings.Split(string(output), "END\n")
 		for i, formula := range formulas {
-			if out, errs, code := run("list", "-w", formula); code != 0 || out != answers[i] {
-				t.Fatalf("list -w %q = %q, exit status %d, %q; want %q\nthe data: %q", formula, out, code, errs, answers[i], words[1:])
+			if out, errs, _ := selectKeys(t, run, "-w", formula); out != answers[i] {
+				t.Fatalf("list -w %q = %q, %q; want %q\nthe data: %q", formula, out, errs, answers[i], words[1:])
 			}
 		}
 	})

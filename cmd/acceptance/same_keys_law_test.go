@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvsh/cmd/internal/exit"
 	"kvsh/scripts/search"
 )
 
@@ -61,60 +62,65 @@ func checkSameKeys(t *testing.T, pairs, selection []string, limit int) {
 	keyPattern := regexp.MustCompile(`k:[\d\[\]*?]+`)
 	keysIn := func(text string) []string { return keyPattern.FindAllString(text, -1) }
 	line := func(command string) []string { return slices.Concat([]string{db}, strings.Fields(command), selection) }
-	run := func(command string) (out string, hasWarned bool) {
+	run := func(command string) (out string, isRefused bool) {
 		code, out, errs := invoke(t, "", line(command)...)
+		if code == exit.Refused && strings.Contains(errs, " is both a ") {
+			return "", true
+		}
 		if code > 1 || strings.Contains(errs, "no value") {
 			t.Errorf("%s %q = %d, %s", command, selection, code, errs)
 		}
-		return out, strings.Contains(errs, "warning: ")
+		return out, false
 	}
 	fill := func() { succeed(t, append([]string{db, "mset"}, pairs...)...) }
 	missing := func() []string {
 		left := keysIn(succeed(t, db, "list"))
 		return slices.DeleteFunc(keysIn(strings.Join(pairs, " ")), func(key string) bool { return slices.Contains(left, key) })
 	}
-	compare := func(what string, got, want []string, hasWarned bool) {
-		if !hasWarned && !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
+	compare := func(what string, got, want []string, isRefused bool) {
+		if !isRefused && !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
 			t.Errorf("%q: %s: %d keys %.40s, want %d keys %.40s", selection, what, len(got), fmt.Sprint(got), len(want), fmt.Sprint(want))
 		}
 	}
 
 	fill()
-	out, listWarned := run("list")
+	out, listRefused := run("list")
 	listed := keysIn(out)
-	out, exportWarned := run("export")
+	out, exportRefused := run("export")
 	compare("export against list", keysIn(out), listed, false)
-	count, countWarned := run("count")
-	if count != fmt.Sprintln(len(listed)) {
+	count, countRefused := run("count")
+	if listRefused != exportRefused || listRefused != countRefused {
+		t.Errorf("%q: list, export and count do not all refuse it", selection)
+	}
+	if !countRefused && count != fmt.Sprintln(len(listed)) {
 		t.Errorf("count %q = %q, want %d", selection, count, len(listed))
 	}
-	readersWarned := listWarned && exportWarned && countWarned
 
 	screen := smallScreen(t, "", line("del --dry-run")...)
-	_, delWarned := run("del -y")
+	_, delRefused := run("del -y")
 	deleted := missing()
-	compare("del against list", deleted, listed, readersWarned || delWarned)
+	compare("del against list", deleted, listed, listRefused || delRefused)
 
 	shown := keysIn(strings.Join(regexp.MustCompile(`(?m)^- .*`).FindAllString(screen, -1), "\n"))
 	isKept := func(key string) bool { return !slices.Contains(deleted, key) }
 	hidden := len(deleted) - len(shown)
 	countsRest := hidden == 0 || strings.Contains(strings.ReplaceAll(screen, ",", ""), fmt.Sprintf("and %d more", hidden))
-	if !countsRest || slices.ContainsFunc(shown, isKept) {
+	if !delRefused && (!countsRest || slices.ContainsFunc(shown, isKept)) {
 		t.Errorf("del %q deletes %d keys, but its preview is\n%s", selection, len(deleted), screen)
 	}
 
 	fill()
-	batchWarned := false
+	batchRefused := false
 	for range pairs {
-		out, hasWarned := run(fmt.Sprint("del -y --limit ", limit))
-		batchWarned = batchWarned || hasWarned
+		out, isRefused := run(fmt.Sprint("del -y --limit ", limit))
+		batchRefused = batchRefused || isRefused
 		if out == "0\n" || out == "" {
 			break
 		}
 	}
-	// Where list and del differ, one of them has warned, and the batches may agree with either.
+	// Where list and del differ, one of them has refused, and the batches may agree with either.
 	if batched := missing(); !slices.Equal(batched, deleted) {
-		compare("batches against list", batched, listed, batchWarned)
+		compare("batches against list", batched, listed, batchRefused || listRefused)
 	}
 }
 
@@ -122,7 +128,7 @@ func TestDelAsksDespiteALateField(t *testing.T) {
 	for flags, want := range map[string]string{"": "14 more", "--limit 10": "4 more"} {
 		db, _ := numberedDB(t, 20)
 		succeed(t, db, "set", "late", `{"pinned":true}`)
-		screen := smallScreen(t, "y\n", append([]string{db, "del", "-w", "pinned!=true"}, strings.Fields(flags)...)...)
+		screen := smallScreen(t, "y\n", append([]string{db, "del", "-w", "(pinned!=true or pinned is null)"}, strings.Fields(flags)...)...)
 		if !strings.Contains(screen, "… and "+want) || strings.Contains(screen, "no value has") {
 			t.Errorf("del %s shows %q, want %q and no refusal", flags, screen, want)
 		}

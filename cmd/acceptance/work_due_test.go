@@ -92,15 +92,16 @@ func TestWorkerChecksLaterJobs(t *testing.T) {
 		jobs          []string
 		left, warning string
 	}{
-		{"--follow", "due<now", []string{far, far}, "0 1", skips},
-		{"--follow", "due<now", []string{`{"due":21000101}`, `{"due":"01/02/2100"}`}, "0 1", "write now()"},
-		{"--drain", "due<now", []string{far, far}, "0 1", skips},
+		{"--follow", "due<now", []string{far, far}, "0 1", ""},
+		{"--follow", "due<now", []string{`{"due":21000101}`, `{"due":"01/02/2100"}`}, "0 1", "cannot be compared"},
+		{"--drain", "due<today", []string{far, far}, "0 1", skips},
 		{"--follow", "due<=today", []string{`{"due":"asap"}`, `{"due":"asap"}`, far}, "2", skips},
 		{"--follow", "due<=today", []string{`{"due":4102444800}`, `{"due":["2100-01-01"]}`}, "0 1", skips},
 		{"--follow", "due>=today", []string{far}, "0", skips},
 		{"--follow", "due between 2000-01 and today", []string{far}, "0", skips},
 		{"--follow", "due<'12/31/2026'", []string{`{"due":"01/01/2100"}`}, "0", skips},
 		{"--follow", "due<today", []string{`{"due":"2100-01-01","go":1}`}, "", ""},
+		{"--follow", "due!=Never", []string{`{"due":"never"}`, `7`, far}, "0 1", "skipping jobs"},
 		{"--follow", "due!=never", []string{`{"due":"never"}`, far}, "0", ""},
 		{"--follow", "due<M", []string{`{"due":"300"}`, `{"due":"A"}`, `{"due":"B"}`, `{"due":"4102444800"}`}, "", ""},
 		{"--follow", `due<"M"`, []string{`{"due":"A"}`, far}, "", ""},

@@ -14,6 +14,7 @@ var mergeMutants = []mutant{
 	unmerged("Doubtful", "seen.Doubtful[doubt].Merge(later.Doubtful[doubt])", ""),
 	unmerged("RiskySelected", "seen.RiskySelected[doubt].Merge(later.RiskySelected[doubt])", ""),
 	unmerged("SelectedEmpty", "+= later.SelectedEmpty", "+= 0"),
+	unmerged("PlainKey", ", later.PlainKey", ""),
 	unmerged("Matched", " || from.Matched", ""),
 	unmerged("BracketsMatched", " || from.BracketsMatched", ""),
 	unmerged("TextMatched", " || from.TextMatched", ""),
@@ -24,7 +25,7 @@ var mergeMutants = []mutant{
 	unmerged("ArrayKey", ", later.Containers.ArrayKey", ""),
 }
 
-// refusalMutants weaken the checks that stop del from selecting more than was meant.
+// refusalMutants weaken the checks that stop a command from selecting other keys than were meant.
 var refusalMutants = []mutant{
 	{
 		name: "where: objects are not empty values", promise: "del deletes only what was meant", file: "cmd/internal/query/eval/whole.go",
@@ -37,7 +38,7 @@ var refusalMutants = []mutant{
 		tests: "^TestScripts$/^where_limit$",
 	},
 	{
-		name: "where: list says that its glob is a key", promise: "del deletes only what was meant", file: "cmd/internal/query/key_or_glob.go",
+		name: "where: list refuses a glob that is a key", promise: "del deletes only what was meant", file: "cmd/internal/query/key_or_glob.go",
 		old: `isKey = true`, new: `isKey = false`,
 		tests: "^TestScripts$/^key_or_glob$",
 	},
@@ -63,8 +64,48 @@ var refusalMutants = []mutant{
 	},
 	{
 		name: "where: quotes do not hide an array", promise: "del deletes only what was meant", file: "cmd/internal/query/syntax/readings.go",
-		old: `term.Quoting == field.SingleQuoted && term.IsInBrackets()`, new: `false`,
+		old: "return term.IsInBrackets()\n", new: "return false\n",
 		tests: "^TestArrayEqualsItsText$",
+	},
+	{
+		name: "where: del refuses an accident", promise: "del deletes only what was meant", file: "cmd/internal/query/warn.go",
+		old: `len(accidents) > 0 &&`, new: `false &&`,
+		tests: "^TestScripts$/^where_accidents$",
+	},
+	{
+		name: "where: a counter is no record", promise: "del deletes only what was meant", file: "cmd/internal/query/eval/accidents.go",
+		old: `o.IsAccident = !mayHoldRecords(value)`, new: `o.IsAccident = false`,
+		tests: "^TestScripts$/^where_accidents$",
+	},
+	{
+		name: "where: work skips an accident", promise: "del deletes only what was meant", file: "cmd/internal/query/monitor.go",
+		old: `!w.isForWorker ||`, new: `true ||`,
+		tests: "^TestScripts$/^where_accidents$",
+	},
+	{
+		name: "where: a list of Python is no array", promise: "del deletes only what was meant", file: "cmd/internal/query/syntax/readings.go",
+		old: `term.IsInBrackets() && !term.IsArray()`, new: `false`,
+		tests: "^TestScripts$/^where_accidents$",
+	},
+	{
+		name: "where: a near miss fails", promise: "a query is right, or fails", file: "cmd/internal/query/unseen_fields.go",
+		old: `case check.isNearMiss:`, new: `case false:`,
+		tests: "^TestScripts$/^wrong_answers$",
+	},
+	{
+		name: "where: every kind of key is sampled", promise: "a query is right, or fails", file: "cmd/internal/query/field_search.go",
+		old: `n == sampleSize`, new: `false`,
+		tests: "^TestScripts$/^wrong_answers$",
+	},
+	{
+		name: "where: a skipped figure fails", promise: "a query is right, or fails", file: "cmd/internal/query/notes.go",
+		old: `!skipped.MayHoldNumbers()`, new: `true`,
+		tests: "^TestScripts$/^wrong_answers$",
+	},
+	{
+		name: "where: a wrong order fails", promise: "a query is right, or fails", file: "cmd/internal/listing/order.go",
+		old: `return entries, o.findings.check()`, new: `return entries, nil`,
+		tests: "^TestScripts$/^wrong_answers$",
 	},
 }
 

@@ -1,6 +1,9 @@
 package listing
 
 import (
+	"bufio"
+	"cmp"
+	"io"
 	"slices"
 
 	"kvsh/cmd/internal/session"
@@ -20,6 +23,7 @@ import (
 //	wholeValue                  the value as it is stored
 //	keySize, keyExpiry, keyRev  a property of the key
 type listWriter struct {
+	out   *bufio.Writer
 	rows  *format.Rows
 	cells []any // a buffer for write
 
@@ -64,8 +68,12 @@ func newListWriter(s *session.Session, names, discovered []string) *listWriter {
 		}
 	}
 
+	// NewRows would share the buffer of s.Data. With a buffer of its own, a short listing that fails
+	// its checks prints nothing.
+	unshared := struct{ io.Writer }{s.Data}
 	return &listWriter{
-		rows:       format.NewRows(s.Data, s.ListingOptions(), columns...),
+		out:        s.Data,
+		rows:       format.NewRows(unshared, s.ListingOptions(), columns...),
 		names:      names,
 		hasField:   make([]bool, len(names)),
 		findOthers: topLevelFinder(others),
@@ -127,6 +135,9 @@ func (w *listWriter) write(e *engine.Entry, fields []field.Value) error {
 	}
 	return w.rows.Row(w.cells...)
 }
+
+// close ends the listing, and flushes it.
+func (w *listWriter) close() error { return cmp.Or(w.rows.Close(), w.out.Flush()) }
 
 // unseenFields returns the named fields that no value has had.
 func (w *listWriter) unseenFields() (names []string) {

@@ -1,11 +1,13 @@
 package query
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
@@ -55,10 +57,16 @@ var warningExamples = []warningExample{
 	{where: `a!=[ "site admin" ]`, usual: `{"a":["user"]}`, odd: `{"a":["site admin","dev"]}`, text: "refusal: a"},
 	{where: `a not in [admin]`, usual: `{"a":["user"]}`, odd: `{"a":["admin"]}`, text: "refusal: a"},
 	{where: "a not in b,c,d,e,f,g,h,x|y", usual: `{"a":"z"}`, odd: `{"a":"y"}`, text: `but some are "y"`},
+	{where: `a != "['admin']"`, usual: `{"a":"['admin']"}`, odd: `{"a":["admin"]}`, text: "refusal: a"},
+	{where: `a != "[admin]"`, usual: `{"a":["user"]}`, odd: `{"a":["admin"]}`, text: "refusal: a"},
+
+	// Accidents of a negation.
+	{where: "a!=Open", usual: `{"a":"paid"}`, odd: `{"a":"open"}`, text: "differs only in letter case"},
+	{where: "a!=open", usual: `{"a":"paid"}`, odd: `1042`, text: "whose value is no record"},
 
 	// Doubts about values.
 	{where: "a>1", usual: `{"a":2}`, odd: `{"a":"N/A"}`, text: "cannot be compared with a number"},
-	{where: "a>2026-01", usual: `{"a":"never"}`, odd: `{"a":"Monday, March 2, 2026"}`, text: "-q: a>2026-01"},
+	{where: "a>2026-01", usual: `{"a":"never"}`, odd: `{"a":"Monday, March 2, 2026"}`, text: "failure: a>2026-01"},
 	{where: "a>1", usual: `{"a":2}`, odd: `{"a":NaN}`, text: "does not parse"},
 	{where: "a!=200", usual: `{"a":"timeout"}`, odd: `{"a":"200 OK"}`, text: "refusal: a!=200"},
 	{where: "a=3", usual: `{"a":3}`, odd: `{"a":"03"}`, text: "spelled differently"},
@@ -66,7 +74,7 @@ var warningExamples = []warningExample{
 	{where: "a>=M", usual: `{"a":"x"}`, odd: `{"a":1}`, text: "had to be compared as text", isMajority: true},
 	{where: "a>=M", usual: `{"a":1}`, odd: `{"a":"x"}`, text: "had to be compared as text", isMajority: true, isCured: true},
 	{where: "a=NULL", usual: `{"a":null}`, odd: `{"a":"NULL"}`, text: "no value has exactly this text", isCured: true},
-	{where: "a>$20", usual: `{"a":"$30"}`, odd: `{"a":"$100"}`, text: "-q: a>$20"},
+	{where: "a>$20", usual: `{"a":"$30"}`, odd: `{"a":"$100"}`, text: "failure: a>$20"},
 	{where: "a=*[bot]", usual: `{"a":"cat"}`, odd: `{"a":"x[bot]"}`, text: "these very brackets"},
 	{where: `a="x*"`, usual: `{"a":"y"}`, odd: `{"a":"xy"}`, text: "are not wildcards"},
 	{where: "a like 'x%'", usual: `{"a":"xy"}`, odd: `{"a":"Xy"}`, text: "like is case-sensitive"},
@@ -79,7 +87,8 @@ var warningExamples = []warningExample{
 	{where: "a='x*'", usual: `{"a":"x*"}`, odd: `{"a":"xy"}`, text: "so it is a glob"},
 }
 
-// transcript returns what a scan selects, its warnings with and without -q, and its refusal.
+// transcript returns what a scan selects, its notes with and without -q, the failure of a read, and
+// the refusal of a write.
 func transcript(t *testing.T, where string, values []string, cores, weight int) string {
 	t.Helper()
 	useCores(t, cores)
@@ -101,6 +110,9 @@ func transcript(t *testing.T, where string, values []string, cores, weight int) 
 		sel.Warn(t.Context(), s)
 		for line := range strings.Lines(notes.String()) {
 			out.WriteString(label + line)
+		}
+		if failure, ok := errors.AsType[*exit.Error](s.DB.Refusal()); ok {
+			fmt.Fprintf(&out, "failure: %v; %s\n", failure, failure.Hint.Text)
 		}
 		fmt.Fprintf(&out, "%d selected; refusal: %v\n", n, sel.Where.Refusal())
 	}

@@ -39,6 +39,10 @@ func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservat
 			p.MayBeMeant, p.IsSuspicious = true, true
 		}
 		p.IsAboutData = doubt == field.Incomparable
+		if doubt == field.Incomparable && ordersWordsByNow(test, seen) {
+			p.MayBeMeant = false
+			p.Hint = `write now() for the present, or "now" in double quotes for the word`
+		}
 		all = append(all, p.about(test))
 	}
 	return all
@@ -92,6 +96,13 @@ func provesMistake(test *syntax.Test, seen *eval.TestObservations, doubt field.D
 		return false
 	}
 	return true
+}
+
+// ordersWordsByNow reports whether a test orders values by now, without parentheses, although none
+// of them is a time. The user may then mean the word.
+func ordersWordsByNow(test *syntax.Test, seen *eval.TestObservations) bool {
+	hasNoTimes := seen.CountByDoubt[field.Incomparable] == seen.Filled
+	return ordersByWord(test, "now") && hasNoTimes && !seen.Doubtful[field.Incomparable].MayHoldNumbers()
 }
 
 // isOrdinaryNone reports whether the only operand is none in lower case. Unlike None and NULL, that
