@@ -39,10 +39,6 @@ func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservat
 			p.MayBeMeant, p.IsSuspicious = true, true
 		}
 		p.IsAboutData = doubt == field.Incomparable
-		if doubt == field.Incomparable && ordersWordsByNow(test, seen) {
-			p.MayBeMeant = false
-			p.Hint = `write now() for the present, or "now" in double quotes for the word`
-		}
 		all = append(all, p.about(test))
 	}
 	return all
@@ -52,6 +48,12 @@ func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservat
 func deservesWarning(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
 	someTermMatched := slices.ContainsFunc(test.Terms, func(term *syntax.Term) bool { return seen.Terms[term.ID].Matched })
 	affectsMostValues := 2*seen.CountByDoubt[doubt] > seen.Filled
+
+	// A word is compared with now as text. That is right if the field holds nothing but words.
+	if ordersByWord(test, "now") && (doubt == field.AsText || doubt == field.Incomparable) {
+		hasTimes := seen.CountByDoubt[field.AsText]+seen.CountByDoubt[field.Incomparable] < seen.Filled
+		return hasTimes || seen.Doubtful[field.Incomparable].MayHoldNumbers()
+	}
 
 	switch doubt {
 	case field.Keyword:
@@ -98,13 +100,6 @@ func provesMistake(test *syntax.Test, seen *eval.TestObservations, doubt field.D
 	return true
 }
 
-// ordersWordsByNow reports whether a test orders values by now, without parentheses, although none
-// of them is a time. The user may then mean the word.
-func ordersWordsByNow(test *syntax.Test, seen *eval.TestObservations) bool {
-	hasNoTimes := seen.CountByDoubt[field.Incomparable] == seen.Filled
-	return ordersByWord(test, "now") && hasNoTimes && !seen.Doubtful[field.Incomparable].MayHoldNumbers()
-}
-
 // isOrdinaryNone reports whether the only operand is none in lower case. Unlike None and NULL, that
 // is a common value, as in auth=none, which no record need have on a given day.
 func isOrdinaryNone(test *syntax.Test) bool {
@@ -133,6 +128,9 @@ func describeDoubt(tree *syntax.Tree, test *syntax.Test, doubt field.Doubt, t fi
 	case field.AsText:
 		p.Text = "the field holds numbers or times, but " + values + " had to be compared as text" + example
 		p.Hint = "write a number like 1200.5, or a time like 2026-11-03 or -7d; after = and !=, double quotes force a text comparison"
+		if ordersByWord(test, "now") {
+			p.Hint = "write now() for the present, which no word precedes or follows"
+		}
 	case field.Keyword:
 		p.Text = "no value has exactly this text, but it may be meant to match " + values + example
 		p.Hint = "null, in lower case, matches an empty field, and FIELD= also a missing one; true and false must be spelled as in the data; " +

@@ -46,6 +46,9 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 		// have this doubt too, but are not times.
 		return eval.LooksLikeDate(o.Value.Text())
 	case field.AsText:
+		if ordersByWord(test, "now") {
+			return deservesWarning(test, seen, field.AsText)
+		}
 		// A number or a time was compared with a word.
 		_, isTime := field.TimeOf(o.Value)
 		if deservesWarning(test, seen, field.AsText) {

@@ -148,7 +148,8 @@ func (test *Test) checkUnquotedItem(item string) error {
 	return nil
 }
 
-// nowCall is the operand for the present, in any letter case. Its parentheses are optional.
+// nowCall is the operand for the present, in any letter case. Without its parentheses, now is
+// the present only beside a time, and an ordinary word beside other words.
 const nowCall = "now()"
 
 // addTerm adds an operand, given without its quotes, to a test whose Operator is set.
@@ -171,8 +172,12 @@ func (test *Test) addTerm(text string, quoting field.Quoting, now time.Time) err
 
 	// After = and !=, now stays a text. No stored time equals the present, but a table of column
 	// defaults has that text.
-	namesPresent := strings.EqualFold(text, nowCall) || strings.EqualFold(text, "now")
+	isWord := strings.EqualFold(text, "now")
+	namesPresent := isWord || strings.EqualFold(text, nowCall)
 	if namesPresent && quoting == field.Bare && test.Orders() {
+		if isWord {
+			term.AsWord = term.Operand
+		}
 		term.Operand = field.InstantOperand(text, now)
 		term.isNow = true
 	}
