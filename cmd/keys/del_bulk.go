@@ -3,13 +3,11 @@ package keys
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -79,12 +77,16 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 		return err
 	}
 
-	hasWarned := false
 	if plan.count > 0 {
 		preview.Show()
-		hasWarned = sel.Where.WarnOfDeletion(s)
 		sel.Warn(ctx, s)
 		if err := s.Confirm(sel.DescribeDeletion(plan.count, s.Settings.Family)); err != nil {
+			return err
+		}
+	} else {
+		sel.ExplainEmpty(ctx, s)
+		sel.Warn(ctx, s)
+		if err := s.DB.Refusal(); err != nil {
 			return err
 		}
 	}
@@ -109,14 +111,10 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 		return err
 	}
 	if result.deleted == 0 {
-		sel.ExplainEmpty(ctx, s)
 		if mayBeEmpty {
 			return nil // The user only wants no such keys to be left.
 		}
 		return nothingToDelete(s)
-	}
-	if hasWarned {
-		offerUndoOfDeletion(s, result.write)
 	}
 	return s.Acknowledge(result.write)
 }
@@ -331,19 +329,5 @@ func deletions(tx engine.Tx, family string, r engine.Range) iter.Seq2[engine.Wri
 				return
 			}
 		}
-	}
-}
-
-// offerUndoOfDeletion says how to undo a deletion that may have removed more keys than the user
-// intended.
-func offerUndoOfDeletion(s *session.Session, w dbconn.WriteResult) {
-	if s.Settings.DryRun || s.TriedCopy() == session.TryDryCopy {
-		return
-	}
-
-	if s.CanUndo(w) {
-		s.Tell(notice.Alert("to bring the deleted keys back", notice.Run("undo", "--rev", fmt.Sprint(w.Rev))))
-	} else {
-		s.Alert("once this is committed, undo can bring the deleted keys back")
 	}
 }

@@ -61,7 +61,7 @@ var strictMutants = []mutant{
 	},
 	{
 		name: "strict: a condition is checked before its effects", promise: refusesFirst, file: "cmd/internal/query/warn.go",
-		old: `rehearsal.Warn(ctx, s)`, new: ``,
+		old: "sel.examine(ctx, s)\n\n	if w :=", new: "if w :=",
 		tests: "^TestScripts$/^strict_doubts$",
 	},
 	{
