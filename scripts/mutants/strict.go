@@ -45,7 +45,7 @@ var strictMutants = []mutant{
 		tests: "^TestLawsOfStrictMode$",
 	},
 	{
-		name: "strict: no refusal follows a write", promise: refusesFirst, file: "cmd/internal/dbconn/strict.go",
+		name: "strict: no refusal follows a write", promise: refusesFirst, file: "cmd/internal/dbconn/doubts.go",
 		old: `c.command.isUnderway = true`, new: `c.command.isUnderway = false`,
 		tests: "^TestEndCommand$",
 	},

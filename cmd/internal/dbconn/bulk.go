@@ -21,8 +21,7 @@ import (
 //   - A dry run only counts the changes.
 //   - Its context must come from GuardLoads or Unguarded, which decide whether plain text may
 //     replace a secret.
-//   - A command must raise its doubts, the warnings that strict mode turns into a refusal
-//     (strict.go), before the load begins.
+//   - A command must raise its doubts (doubts.go) before the load begins.
 
 // BulkWrites and BulkBytes limit the number and the size of the writes that mv and cp make with
 // Update. Past either limit, they write to a database in a directory with a bulk load, which needs
