@@ -64,18 +64,19 @@ func TestWorkersRunJobsWhenDue(t *testing.T) {
 	}
 }
 
-// A bare now comes after every date, so each job would run early. The worker says so while it runs.
+// Among times, a bare now is the present, so a word that precedes it as text must not run. The worker
+// says so while it runs.
 func TestFollowerWarnsOfBareNow(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "t.kv")
-	invoke(t, "", path, "set", "job:1", `{"due":"asap"}`)
+	invoke(t, "", path, "set", "job:1", `{"due":"2020-01-01"}`)
 	ran, report := testPipe(t)
 	w := startWorker(t, path, report, "echo $KVSH_KEY >&3", "--follow", "-w", "due<now")
 	if _, err := fmt.Fscanln(ran, new(string)); err != nil { // the worker has read the queue
 		t.Fatal(err)
 	}
 	const far = `{"due":"2100-01-01"}`
-	invoke(t, "", path, "mset", "job:2", far, "job:3", far, "job:4", far)
-	if got, want := w.line()+"\n"+w.line(), "write now()"; !strings.HasSuffix(got, want) {
+	invoke(t, "", path, "mset", "job:2", far, "job:3", `{"due":"monday"}`, "job:4", far)
+	if got, want := w.line(), `compared as text, such as "job:3"`; !strings.HasSuffix(got, want) {
 		t.Errorf("the worker said %q, want %q", got, want)
 	}
 	if err := w.Process.Signal(syscall.SIGUSR1); err != nil {
