@@ -76,6 +76,11 @@ func TestSuggestedBatchFitsEtcd(t *testing.T) {
 
 // An undo after a sync does not look up the sync metadata of all keys.
 func TestUndoAfterSync(t *testing.T) {
+	checkCallsOfUndo(t, 100, "undo", "-y")
+	checkCallsOfUndo(t, 115, "undo") // It first looks up the author of the transaction.
+}
+
+func checkCallsOfUndo(t *testing.T, maxCalls int, line ...string) {
 	server := redistest.Start(t, "--appendonly", "no")
 	url := "redis://" + server.Addr() + "/shop"
 	calls := func() int {
@@ -90,9 +95,9 @@ func TestUndoAfterSync(t *testing.T) {
 	mustRunKvsh(t, "", url, "set", "mistake", "1")
 	mustRunKvsh(t, "", url, "sync", "--create", "--once", filepath.Join(t.TempDir(), "copy.kv"))
 	before := calls()
-	mustRunKvsh(t, "", url, "undo")
-	if n := calls() - before; n > 130 {
-		t.Errorf("undo makes %d calls", n)
+	mustRunKvsh(t, "", append([]string{url}, line...)...)
+	if n := calls() - before; n > maxCalls {
+		t.Errorf("%q makes %d calls, want at most %d", line, n, maxCalls)
 	}
 	if _, err := runKvsh("", url, "exists", "mistake"); err == nil {
 		t.Error("the write is not undone")

@@ -42,15 +42,16 @@ func (in *Input) checkLosses() error {
 		return nil
 	}
 
-	if in.o.IsFile {
-		return in.refusal(in.name()+": the import would lose data, because "+lost.cause, lost.ways)
+	// A running feed may find its range empty, as after a quiet night, or when a worker has drained
+	// it. A lone repeat is then more likely a correction than a sign of the wrong key.
+	mayBeFeed := in.o.Delete || !in.o.IsFile
+	isLoneRepeat := in.repeats.count == 1 && in.lostColumns() == nil
+	if mayBeFeed && isLoneRepeat && in.o.HasCommits() {
+		return nil
 	}
 
-	// A running feed may find its prefix empty, as when a worker has drained it. A lone repeat is
-	// then more likely a correction than a sign of the wrong key.
-	isLoneRepeat := in.repeats.count == 1 && in.lostColumns() == nil
-	if isLoneRepeat && in.hasStoredKey(engine.Range{}) {
-		return nil
+	if in.o.IsFile {
+		return in.refusal(in.name()+": the import would lose data, because "+lost.cause, lost.ways)
 	}
 	in.pipedLoss = lost
 	return nil

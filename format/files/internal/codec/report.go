@@ -30,6 +30,9 @@ type Report struct {
 	// files.Importer.PossibleColumns.
 	PossibleColumns []string
 
+	// Duplicates maps the name of a column to the names that later columns of that name were given.
+	Duplicates map[string][]string
+
 	// SuggestKeys suggests other keys for the current record. It is nil if the format has no fields.
 	SuggestKeys func() []Suggestion
 

@@ -74,6 +74,8 @@ type columns struct {
 	unnamed []bool          // whether each column had no name, and is named after its position
 	renamed []string        // the new names of columns that had a duplicate name
 
+	duplicates map[string][]string // renamed, by the name in the header
+
 	// These columns supply the key and the value.
 	key, value columnPair
 	keyParts   []column // the columns of a composite key, as in --key a,b
@@ -102,7 +104,7 @@ func (t *Reader) setColumns(names ...string) error {
 	// JSON cannot hold a name that is not UTF-8.
 	needsUTF8 := t.Opt.Encoding != "bytes" || t.Opt.MakesObjects()
 
-	cols := columns{isTaken: map[string]bool{}}
+	cols := columns{isTaken: map[string]bool{}, duplicates: map[string][]string{}}
 	for _, name := range names {
 		switch {
 		case needsUTF8 && !utf8.ValidString(name):
@@ -118,6 +120,7 @@ func (t *Reader) setColumns(names ...string) error {
 	cols.assignRoles(t.Opt)
 
 	t.cols = cols
+	t.Report.Duplicates = cols.duplicates
 	t.Out.NamesFamilies = cols.family.exists()
 	return nil
 }
@@ -137,6 +140,7 @@ func (c *columns) addNamed(name string) {
 	unique := c.claimName(name)
 	if unique != name {
 		c.renamed = append(c.renamed, unique)
+		c.duplicates[name] = append(c.duplicates[name], unique)
 	}
 	c.names = append(c.names, unique)
 	c.unnamed = append(c.unnamed, false)

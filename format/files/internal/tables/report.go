@@ -204,7 +204,8 @@ func (t *Reader) describeHeader() {
 	}
 
 	isOnlyRow := t.headerMode == headerDetected && !t.Out.HasRecords
-	expectsRecords := t.Opt.SelectsFields() && !t.Opt.IsFeed
+	// If --key has found its column in the line, that is a header, and the table is only empty.
+	expectsRecords := t.Opt.SelectsFields() && !t.Opt.IsFeed && t.Opt.Key == ""
 	if t.header.isGuess || (isOnlyRow && expectsRecords) {
 		t.Report.Guess("which may be a record (see --header)")
 	}
