@@ -17,6 +17,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/locks"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
@@ -210,6 +211,11 @@ func (m *memo) runAndCache(ctx context.Context, command child.Command) error {
 			m.s.Note("memo: CMD cannot read stdin")
 		}
 		return err
+	}
+	// A program may take its unreadable stdin for an empty one, and succeed.
+	if len(stdout.recorded) == 0 && m.isStdinPipe() && proc.HasOwnInput(ctx, m.s.StdinFile, false) {
+		return exit.Refusedf("memo: CMD cannot read stdin, and printed nothing; nothing was cached").
+			WithHint("make the whole pipe the CMD, with sh -c; if CMD needs no input, add < /dev/null")
 	}
 
 	if err := m.writeCache(ctx, stdout.recorded); err != nil {

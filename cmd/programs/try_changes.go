@@ -94,8 +94,9 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 	}
 
 	var conflicts map[dbconn.QueuedKey]bool
-	err = s.Change(session.WithoutPreview(ctx), func(tx engine.Tx) error {
-		stale, err := staleReads(tx, before, t.reads)
+	var stale []dbconn.QueuedKey
+	err = s.Change(session.WithoutPreview(ctx), func(tx engine.Tx) (err error) {
+		stale, err = staleReads(tx, before, t.reads)
 		if err != nil {
 			return err
 		}
@@ -105,6 +106,11 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 	// Check for a restore again, because the user may have taken a long time to answer.
 	warnIfRestored(s, restore)
 
+	// Any of the changes may have been computed from a key that CMD has only read, so none is saved.
+	hasStaleInput := slices.ContainsFunc(stale, func(k dbconn.QueuedKey) bool { return !conflicts[k] })
+	if errors.Is(err, edits.ErrChanged) && hasStaleInput {
+		return &exit.Error{Err: err, Hint: notice.Hint("nothing was applied; run the command again")}
+	}
 	isPartialConflict := errors.Is(err, edits.ErrChanged) && int64(len(conflicts)) != shown.count
 	if isPartialConflict && wantsPatch(s) {
 		return withSavedPatch(err, each, conflicts)
