@@ -57,7 +57,7 @@ func ShellSettings() []ShellSetting {
 			},
 		},
 		switchSetting("timer", "report how long each command takes", func(set *Settings) *bool { return &set.Timer }),
-		switchSetting("strict", "refuse doubtful lines, as with --strict", func(set *Settings) *bool { return &set.Strict }),
+		switchSetting("strict", "refuse even lines that may be right, as with --strict", func(set *Settings) *bool { return &set.Strict }),
 		{
 			Name: "keymap", About: "key bindings: emacs or vi", Words: []string{"emacs", "vi"},
 			get: (*Session).Keymap,
@@ -103,6 +103,9 @@ func switchSetting(name, about string, field func(*Settings) *bool) ShellSetting
 				return badWord("expected on or off, got", value, "")
 			}
 			*field(&s.Settings) = value == "on"
+			if s.Settings.Strict {
+				s.Settings.IsLenient = false
+			}
 			return nil
 		},
 	}

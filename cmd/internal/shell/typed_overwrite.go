@@ -8,14 +8,14 @@ import (
 	"kvsh/repl/words"
 )
 
-// confirmRedirect asks before > or >> changes a file such as a snapshot, unless the line has -y. A
-// command that is meant to write files, such as export, applies its own rules instead.
+// confirmRedirect asks before > or >> changes a file such as a snapshot, unless the line has -y. The
+// command export applies its own rules instead.
 func (r *Runner) confirmRedirect(ctx context.Context, s *session.Session, args []string, c words.Command) error {
 	if c.Redirect != words.ToFile && c.Redirect != words.AddFile {
 		return nil
 	}
 	line := cmdline.Parse(r.Tree(s, args), args)
-	if line.Spec().ChangesFiles || isSwitchedOn(&line, args, "yes") {
+	if line.Spec().Name == "export" || isSwitchedOn(&line, args, "yes") {
 		return nil
 	}
 
