@@ -72,6 +72,10 @@ func (t *Reader) mayBeRowOfOneColumn(c candidate, search *headerSearch) bool {
 		return false
 	}
 
+	if t.mayBeOneColumn && c.verdict != obviousHeader {
+		return true
+	}
+
 	var below, single int
 	for _, r := range search.rows {
 		switch {
@@ -84,7 +88,7 @@ func (t *Reader) mayBeRowOfOneColumn(c candidate, search *headerSearch) bool {
 			}
 		}
 	}
-	return 2*single > below || (t.mayBeOneColumn && c.verdict != obviousHeader)
+	return 2*single > below
 }
 
 // oneColumnError refuses a table for which mayBeRowOfOneColumn holds.
