@@ -123,8 +123,8 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 // set -e, whose author needs to know why. But cron would mail a message after each quiet night, so
 // there is one only on a terminal, or in strict mode.
 func nothingToDelete(s *session.Session) error {
-	isWatched := s.ErrTerminal || s.Settings.Strict
-	if s.Origin != session.FromArgs || !isWatched {
+	isStrictCommand := s.Settings.Strict && s.Origin == session.FromArgs
+	if !s.ErrTerminal && !isStrictCommand {
 		return exit.ErrNothingSelected
 	}
 	return s.ConditionError(exit.NothingSelected("no keys selected; --ignore-missing makes that a success"))

@@ -76,8 +76,7 @@ func (c *Conn) Refusal() error {
 }
 
 // EndCommand returns the final result of a command that has returned err, and drops its held
-// notices. A refusal replaces a success or a negative answer, such as a missing key, but not a
-// failure.
+// notices. A refusal replaces a success or an error with status 1, such as a missing key.
 func (c *Conn) EndCommand(err error) error {
 	refusal := c.Refusal()
 	c.command = commandState{}

@@ -20,9 +20,9 @@ import (
 //  2. A command that strict mode accepts has the same effect and output as without it.
 //
 // Each session runs every command that writes, once as it is and once with a slip. A slip is a
-// deliberate mistake that should raise a doubt, the kind of warning that strict mode turns into a
-// refusal. The commands run in random forms, such as alone, in a script or in a transaction, and in
-// two sets of databases, of which only one is strict (see twins).
+// deliberate mistake that strict mode must refuse. The commands run in random forms, such as alone,
+// in a script or in a transaction, and in two sets of databases, of which only one is strict (see
+// twins).
 func CheckStrict(t *testing.T, o Options) {
 	search.Rounds(t, o.Sessions, func(t *testing.T, r *rand.Rand) {
 		steps := newGenerator(r, o.Server != "").strictSession()

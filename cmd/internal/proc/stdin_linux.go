@@ -24,7 +24,7 @@ const (
 // reads nothing.
 //
 // It waits for data for inputPoll. If isPatient is set and the writer of the pipe is not the parent
-// itself, it waits for up to maxWaitForInput.
+// itself, it waits for up to maxWaitForInput, and then assumes that the writer is only slow.
 func HasOwnInput(ctx context.Context, stdin *os.File, isPatient bool) bool {
 	own, err := stdin.Stat()
 	if err != nil || own.Mode()&fs.ModeDevice != 0 { // Terminals and /dev/null are devices.
@@ -38,13 +38,16 @@ func HasOwnInput(ctx context.Context, stdin *os.File, isPatient bool) bool {
 
 	fd := int(stdin.Fd())
 	mayWait := isPatient && own.Mode()&fs.ModeNamedPipe != 0
-	for deadline := time.Now().Add(maxWaitForInput); time.Now().Before(deadline) && ctx.Err() == nil; {
+	for deadline := time.Now().Add(maxWaitForInput); ctx.Err() == nil; {
 		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(inputPoll.Milliseconds()))
 		if err == unix.EINTR {
 			continue
 		}
 		if err != nil || ready > 0 || !mayWait || hasOpen(parentFiles, own) {
 			break
+		}
+		if time.Now().After(deadline) {
+			return true
 		}
 	}
 
