@@ -103,6 +103,11 @@ func (g *Groups) hasBuckets() bool { return g.appendBucket != nil }
 // HasRanges reports whether the groups are ranges of numbers.
 func (g *Groups) HasRanges() bool { return g.class == NumberClass && g.hasBuckets() }
 
+// HasNumbers reports whether a number has been added to any group.
+func (g *Groups) HasNumbers() bool {
+	return slices.ContainsFunc(g.all, func(group *Group) bool { return group.numbers != nil || group.numberTexts != "" })
+}
+
 // holdsIDs reports whether the numbers of a field identify things, so that ranges of them would
 // mean nothing.
 func holdsIDs(name string, s *Summary) bool {

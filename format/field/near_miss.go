@@ -12,11 +12,13 @@ import (
 //
 //	typed    existing  near miss
 //	Status   status    yes: letter case
+//	api-key  api_key   yes: the words are joined by _, -, a space or nothing
 //	stauts   status    yes: two adjacent letters are swapped
 //	staus    status    yes: an inner letter is missing
 //	statuus  status    yes: an inner letter is added
 //	failed   mailed    no: a letter is replaced
 //	error    errors    no: the first or last letter is missing or added
+//	_id      id        no: the same holds for a first or last separator
 //	addr12   addr21    no: digits number a series of fields
 //	ts       tls       no: short names resemble each other by chance
 //
@@ -29,8 +31,15 @@ func IsNearMiss(typed, existing string) bool {
 	typedNames := strings.Split(strings.ToLower(typed), ".")
 	existingNames := strings.Split(strings.ToLower(existing), ".")
 	return slices.EqualFunc(typedNames, existingNames, func(a, b string) bool {
-		return a == b || differByTypo([]rune(a), []rune(b))
+		return joinWords(a) == joinWords(b) || differByTypo([]rune(a), []rune(b))
 	})
+}
+
+// joinWords removes the separators between the words of a name.
+func joinWords(name string) string {
+	isSeparator := func(r rune) bool { return r == '_' || r == '-' || r == ' ' }
+	inner := strings.TrimFunc(name, isSeparator)
+	return strings.Replace(name, inner, strings.Join(strings.FieldsFunc(inner, isSeparator), ""), 1)
 }
 
 // minTypoLength is the length that the longer of two names needs for more than case to count.

@@ -15,6 +15,9 @@ func TestIsNearMiss(t *testing.T) {
 			{"cty", "city"},
 			{"addres", "address"},
 			{"userid", "user_id"},
+			{"GICS_Sector", "GICS Sector"},
+			{"api-key", "api_key"},
+			{"isAnAdmin", "is_an_admin"},
 			{"anée", "année"},
 			{"adress1", "address1"},
 			{"Sepal.Lenght", "Sepal.Length"},
@@ -33,6 +36,7 @@ func TestIsNearMiss(t *testing.T) {
 			{"addr12", "addr21"},
 			{"top10s", "top1s"},
 			{"ts", "tls"},
+			{"_id", "id"},
 			{"xy", "yx"},
 		},
 	} {

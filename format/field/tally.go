@@ -10,7 +10,8 @@ import (
 // them as an example. It chooses the value that most likely points to a wrong result:
 //
 //   - the first unreadable value, which looks like a JSON object but is not valid, or else
-//   - the first value that looks numeric, such as $90, or else
+//   - the first amount or date, such as $90, or else
+//   - the first other value that looks numeric, such as K1A, or else
 //   - the first value.
 type Tally struct {
 	N         int64
@@ -23,38 +24,48 @@ type Tally struct {
 	// IsFigure means that the example looks numeric. It is probably a number or a time, such as
 	// 13,5 or $90, rather than a placeholder such as NA.
 	IsFigure bool
+
+	// IsAmountOrDate means that the example is a figure, and no code such as a hash; see isCode.
+	IsAmountOrDate bool
 }
 
 // Add counts a value of the given key.
 func (t *Tally) Add(key string, v Value) {
-	isFirstNumeric := !t.MayHoldNumbers() && looksNumeric(v.Text())
-	if t.prefers(v.IsUnreadable(), isFirstNumeric) {
-		text := v.Text()
-		t.IsUnreadable, t.IsFigure = v.IsUnreadable(), looksNumeric(text)
-		t.Key = strings.Clone(key[:min(len(key), maxTextLength)])
-		t.Text = string(text[:min(len(text), maxTextLength)])
-	}
 	t.N++
+	if t.IsUnreadable || (t.IsAmountOrDate && !v.IsUnreadable()) {
+		return // v cannot be a better example.
+	}
+
+	text := v.Text()
+	example := Tally{N: t.N, IsUnreadable: v.IsUnreadable(), IsFigure: looksNumeric(text)}
+	example.IsAmountOrDate = example.IsFigure && !isCode(text)
+	if t.N == 1 || example.rank() > t.rank() {
+		example.Key = strings.Clone(key[:min(len(key), maxTextLength)])
+		example.Text = string(text[:min(len(text), maxTextLength)])
+		*t = example
+	}
 }
 
 // Merge adds the tally of later values.
 func (t *Tally) Merge(later Tally) {
 	total := t.N + later.N
-	if t.prefers(later.IsUnreadable, later.IsFigure) {
+	if t.N == 0 || later.rank() > t.rank() {
 		*t = later
 	}
 	t.N = total
 }
 
-// prefers reports whether a later value with the given properties should replace the example.
-func (t *Tally) prefers(isUnreadable, isNumeric bool) bool {
+// rank is higher the more likely the example points to a wrong result.
+func (t *Tally) rank() int {
 	switch {
-	case isUnreadable:
-		return !t.IsUnreadable
-	case isNumeric:
-		return !t.MayHoldNumbers()
+	case t.IsUnreadable:
+		return 3
+	case t.IsAmountOrDate:
+		return 2
+	case t.IsFigure:
+		return 1
 	}
-	return t.N == 0
+	return 0
 }
 
 // MayHoldNumbers reports whether any of the values looks numeric, or is unreadable and so could

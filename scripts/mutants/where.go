@@ -13,6 +13,7 @@ var mergeMutants = []mutant{
 	unmerged("CountByDoubt", "+= later.CountByDoubt[doubt]", "+= 0"),
 	unmerged("Doubtful", "seen.Doubtful[doubt].Merge(later.Doubtful[doubt])", ""),
 	unmerged("RiskySelected", "seen.RiskySelected[doubt].Merge(later.RiskySelected[doubt])", ""),
+	unmerged("MissedMatches", "seen.MissedMatches.Merge(later.MissedMatches)", ""),
 	unmerged("SelectedEmpty", "+= later.SelectedEmpty", "+= 0"),
 	unmerged("PlainKey", ", later.PlainKey", ""),
 	unmerged("Matched", " || from.Matched", ""),
@@ -34,7 +35,7 @@ var refusalMutants = []mutant{
 	},
 	{
 		name: "where: a limit does not excuse a typo", promise: "del deletes only what was meant", file: "cmd/internal/query/where.go",
-		old: `return mergeAndCheck()`, new: `return nil`,
+		old: `return cmp.Or(err, t.where.Refusal())`, new: `return cmp.Or(err)`,
 		tests: "^TestScripts$/^where_limit$",
 	},
 	{
@@ -101,6 +102,26 @@ var refusalMutants = []mutant{
 		name: "where: a skipped figure fails", promise: "a query is right, or fails", file: "cmd/internal/query/notes.go",
 		old: `!skipped.MayHoldNumbers()`, new: `true`,
 		tests: "^TestScripts$/^wrong_answers$",
+	},
+	{
+		name: "where: an unseen field needs its dot", promise: "del deletes only what was meant", file: "cmd/internal/query/advice/field_names.go",
+		old: `.HasPassed && !isVouchedFor`, new: `.HasPassed && false`,
+		tests: "^TestScripts$/^where_unseen$",
+	},
+	{
+		name: "where: id is not the imported key", promise: "a query is right, or fails", file: "cmd/internal/query/unseen_fields.go",
+		old: `test == nil ||`, new: `true ||`,
+		tests: "^TestScripts$/^where_unseen$",
+	},
+	{
+		name: "where: equality misses no figure", promise: "a query is right, or fails", file: "cmd/internal/query/advice/doubts.go",
+		old: `|| seen.MissedMatches.N > 0 ||`, new: `||`,
+		tests: "^TestScripts$/^figures$",
+	},
+	{
+		name: "where: misplaced versions fail", promise: "a query is right, or fails", file: "cmd/internal/listing/order_warnings.go",
+		old: `return f.misplacesVersions()`, new: `return false`,
+		tests: "^TestScripts$/^figures$",
 	},
 	{
 		name: "where: a wrong order fails", promise: "a query is right, or fails", file: "cmd/internal/listing/order.go",

@@ -3,7 +3,6 @@ package listing
 import (
 	"bufio"
 	"cmp"
-	"io"
 	"slices"
 
 	"kvsh/cmd/internal/session"
@@ -23,7 +22,7 @@ import (
 //	wholeValue                  the value as it is stored
 //	keySize, keyExpiry, keyRev  a property of the key
 type listWriter struct {
-	out   *bufio.Writer
+	sink  *rowSink
 	rows  *format.Rows
 	cells []any // a buffer for write
 
@@ -36,6 +35,17 @@ type listWriter struct {
 
 	secretRows int64       // rows with an empty cell because the value is a secret
 	unreadable field.Tally // values that only look like JSON objects
+}
+
+// A rowSink passes on the output of a listWriter, and records whether there was any.
+type rowSink struct {
+	out       *bufio.Writer
+	hasOutput bool
+}
+
+func (s *rowSink) Write(p []byte) (int, error) {
+	s.hasOutput = true
+	return s.out.Write(p)
 }
 
 // newListWriter returns a writer for the key and the named columns. discovered lists the fields
@@ -70,10 +80,10 @@ func newListWriter(s *session.Session, names, discovered []string) *listWriter {
 
 	// NewRows would share the buffer of s.Data. With a buffer of its own, a short listing that fails
 	// its checks prints nothing.
-	unshared := struct{ io.Writer }{s.Data}
+	sink := &rowSink{out: s.Data}
 	return &listWriter{
-		out:        s.Data,
-		rows:       format.NewRows(unshared, s.ListingOptions(), columns...),
+		sink:       sink,
+		rows:       format.NewRows(sink, s.ListingOptions(), columns...),
 		names:      names,
 		hasField:   make([]bool, len(names)),
 		findOthers: topLevelFinder(others),
@@ -137,7 +147,15 @@ func (w *listWriter) write(e *engine.Entry, fields []field.Value) error {
 }
 
 // close ends the listing, and flushes it.
-func (w *listWriter) close() error { return cmp.Or(w.rows.Close(), w.out.Flush()) }
+func (w *listWriter) close() error { return cmp.Or(w.rows.Close(), w.sink.out.Flush()) }
+
+// abandon ends a listing that has failed. If some output has left the buffer, it may end within a
+// row, so the remaining rows follow it. Errors are ignored in favor of the failure.
+func (w *listWriter) abandon() {
+	if w.sink.hasOutput {
+		_ = cmp.Or(w.rows.Flush(), w.sink.out.Flush())
+	}
+}
 
 // unseenFields returns the named fields that no value has had.
 func (w *listWriter) unseenFields() (names []string) {

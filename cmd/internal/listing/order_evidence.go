@@ -9,13 +9,13 @@ import (
 	"time"
 	"unicode"
 
+	"kvsh/cmd/internal/query/search"
 	"kvsh/format/field"
 )
 
 // --sort orders values such as 1/31/2026, $20 and 16a as text, which may or may not be the order
-// that the user meant. If the user gets a notice about that (see order_warnings.go), -q hides it
-// unless the result is probably wrong. This file examines the texts themselves to tell whether it
-// is.
+// that the user meant. The sort fails if its result is probably wrong (see order_warnings.go). This
+// file examines the texts themselves to tell whether it is.
 
 // These limits keep the memory of a textEvidence small.
 const (
@@ -90,6 +90,29 @@ func parseDates(layout string, texts []string) (dates []time.Time, ok bool) {
 		dates = append(dates, date)
 	}
 	return dates, true
+}
+
+// version matches the numbers of a version, as in 1.10.0, v1.10 and 1.10.0-rc1.
+var version = search.Lazy(`^[v^~]?(\d+(?:\.\d+)+)(?:[-+]|$)`)
+
+var ipAddress = search.Lazy(`^\d{1,3}(\.\d{1,3}){3}$`)
+
+// versions returns the numbers of each text that is a version, in the order of the texts. An IP
+// address does not count.
+func (e *textEvidence) versions() (all [][]int) {
+	for _, text := range slices.Sorted(maps.Keys(e.texts)) {
+		match := version().FindStringSubmatch(text)
+		if match == nil || ipAddress().MatchString(text) {
+			continue
+		}
+		var numbers []int
+		for part := range strings.SplitSeq(match[1], ".") {
+			n, _ := strconv.Atoi(part) // A number that is too large becomes the largest int.
+			numbers = append(numbers, n)
+		}
+		all = append(all, numbers)
+	}
+	return all
 }
 
 // hasSignsOrMixedUnits reports whether amounts can be out of order even if their digits line up, as

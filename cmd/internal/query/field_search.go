@@ -7,6 +7,7 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/query/advice"
+	"kvsh/cmd/internal/query/syntax"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format/field"
@@ -51,6 +52,35 @@ func (sel *Selector) searchFirstValues(ctx context.Context, s *session.Session, 
 		}
 	}
 	return absent
+}
+
+// findKeyOfOperand returns the first key in the range that is an operand of a test, or that ends in a
+// separator and an operand. It returns "" if there is none.
+func (sel *Selector) findKeyOfOperand(ctx context.Context, s *session.Session, test *syntax.Test) (found string) {
+	isOperand := map[string]bool{}
+	for _, term := range test.Terms {
+		isOperand[term.Text] = true
+	}
+	endsInOperand := func(key string) bool {
+		for i := range len(key) {
+			startsPart := i == 0 || strings.IndexByte(Separators+"_-", key[i-1]) >= 0
+			if startsPart && isOperand[key[i:]] {
+				return true
+			}
+		}
+		return false
+	}
+
+	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) {
+		r.Limit, r.KeysOnly = 0, true
+		for e, err := range tx.Scan(r) {
+			if err == nil && endsInOperand(e.Key) {
+				found = strings.Clone(e.Key)
+				return
+			}
+		}
+	})
+	return found
 }
 
 // sampleFields returns the paths, down to a depth, of the fields that are typical for the range. It

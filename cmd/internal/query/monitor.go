@@ -214,7 +214,7 @@ func (m *Monitor) examineUnseenField(ctx context.Context, test *syntax.Test) {
 }
 
 // hasUnreportedMisreadTime reports whether a test of which the user has not been warned has met a
-// date that kvsh cannot read, or has compared a date with the word "now".
+// date that kvsh cannot read.
 func (m *Monitor) hasUnreportedMisreadTime() bool {
 	for _, test := range m.where.tree.Tests {
 		seen := &m.where.observed().Tests[test.ID]

@@ -28,7 +28,7 @@ type warningExample struct {
 // warningExamples has an example of each warning and refusal that depends on the values.
 var warningExamples = []warningExample{
 	// Fields, and a mix of objects and arrays.
-	{where: "b=1", usual: `{"a":1}`, odd: `{"b":1}`, text: "refusal: no value has the field", isCured: true},
+	{where: "b!=1", usual: `{"a":1}`, odd: `{"b":1}`, text: "refusal: no value has the field", isCured: true},
 	{where: "b=1", usual: `{"a":1}`, odd: secret.Marker + "x", text: "no plain value has the field"},
 	{where: "a=1", usual: `{"a":1}`, odd: secret.Marker + "x", text: "secrets were skipped"},
 	{where: "a=1", usual: `{"a":1}`, odd: `[{"a":1}]`, text: "refusal: the selected values include both"},
@@ -69,6 +69,7 @@ var warningExamples = []warningExample{
 	{where: "a>2026-01", usual: `{"a":"never"}`, odd: `{"a":"Monday, March 2, 2026"}`, text: "failure: a>2026-01"},
 	{where: "a>1", usual: `{"a":2}`, odd: `{"a":NaN}`, text: "does not parse"},
 	{where: "a!=200", usual: `{"a":"timeout"}`, odd: `{"a":"200 OK"}`, text: "refusal: a!=200"},
+	{where: "a=1200", usual: `{"a":"NA"}`, odd: `{"a":"1,200"}`, text: "failure: a=1200"},
 	{where: "a=3", usual: `{"a":3}`, odd: `{"a":"03"}`, text: "spelled differently"},
 	{where: "time>2026", usual: `{"time":1}`, odd: `{"time":1772704800}`, text: "may be Unix time"},
 	{where: "a>=M", usual: `{"a":"x"}`, odd: `{"a":1}`, text: "had to be compared as text", isMajority: true},

@@ -19,20 +19,19 @@ import (
 // also keeps one of them as an example. This file turns the tallies of a test into problems, by
 // answering three questions about each doubt:
 //
-//	deservesWarning  Is it worth a message, now that all values are known?
-//	provesMistake    Is it so suspicious that the command fails?
-//	describeDoubt    What does the message say?
+//	stillStands    Is it worth a message, now that all values are known?
+//	provesMistake  Is it so suspicious that the command fails?
+//	describeDoubt  What does the message say?
 //
 // A test is one comparison of --where, such as total>5, and its terms are its operands.
 
-// doubtProblems returns a problem for each doubt of a test that deserves a warning.
+// doubtProblems returns a problem for each doubt of a test that still stands.
 func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
 	for doubt := range field.DoubtCount {
-		doubtful := seen.Doubtful[doubt]
-		if doubtful.N == 0 || !deservesWarning(test, seen, doubt) {
+		if seen.Doubtful[doubt].N == 0 || !stillStands(test, seen, doubt) {
 			continue
 		}
-		p := describeDoubt(tree, test, doubt, doubtful)
+		p := describeDoubt(tree, test, seen, doubt)
 		p.IsUnsafe = seen.RiskySelected[doubt].N > 0
 		p.MayBeMeant = !provesMistake(test, seen, doubt)
 		if doubt == field.Keyword && isOrdinaryNone(test) {
@@ -44,8 +43,8 @@ func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservat
 	return all
 }
 
-// deservesWarning reports whether a doubt still stands, now that all values are known.
-func deservesWarning(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
+// stillStands reports whether a doubt still stands, now that all values are known.
+func stillStands(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
 	someTermMatched := slices.ContainsFunc(test.Terms, func(term *syntax.Term) bool { return seen.Terms[term.ID].Matched })
 	affectsMostValues := 2*seen.CountByDoubt[doubt] > seen.Filled
 
@@ -80,9 +79,10 @@ func provesMistake(test *syntax.Test, seen *eval.TestObservations, doubt field.D
 	doubtful := seen.Doubtful[doubt]
 	switch doubt {
 	case field.Incomparable:
-		// total>5 may well meet NA, and zip=12345 a foreign postal code. But total>5 misses "$90".
+		// total>5 may well meet NA, and zip=12345 a foreign postal code. But total>5 misses "$90",
+		// and so does total=90.
 		missesNumbers := test.Orders() && doubtful.IsFigure
-		return missesNumbers || doubtful.IsUnreadable
+		return missesNumbers || seen.MissedMatches.N > 0 || doubtful.IsUnreadable
 	case field.AsText:
 		// age=NA is right even before any age is missing, but age>NA does not order numbers.
 		return test.Orders()
@@ -116,7 +116,8 @@ func namesTime(name string) bool {
 }
 
 // describeDoubt returns the text and the hint for the values that have a doubt.
-func describeDoubt(tree *syntax.Tree, test *syntax.Test, doubt field.Doubt, t field.Tally) (p Problem) {
+func describeDoubt(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) (p Problem) {
+	t := seen.Doubtful[doubt]
 	values, example := format.HumanPlural(t.N, "value"), Example(t)
 	switch doubt {
 	case field.Spelling:
@@ -153,7 +154,7 @@ func describeDoubt(tree *syntax.Tree, test *syntax.Test, doubt field.Doubt, t fi
 		p.Text = "in double quotes, * and ? are not wildcards; as a glob it would match " + values + " more" + example
 		p.Hint = `leave out the quotes for a glob, or write \* and \? without quotes for the characters themselves`
 	default:
-		return describeIncomparable(test, t)
+		return describeIncomparable(test, seen)
 	}
 	return p
 }
@@ -163,7 +164,12 @@ const UnreadableHint = "the value looks like a JSON object but does not parse, p
 
 // describeIncomparable returns the text and the hint for values that could not be compared with the
 // operand of a test, as "NA" cannot with a number.
-func describeIncomparable(test *syntax.Test, t field.Tally) Problem {
+func describeIncomparable(test *syntax.Test, seen *eval.TestObservations) Problem {
+	t := seen.Doubtful[field.Incomparable]
+	missesMatches := seen.MissedMatches.N > 0 && !t.IsUnreadable
+	if missesMatches {
+		t = seen.MissedMatches
+	}
 	p, example := Problem{Text: format.HumanPlural(t.N, "value") + " cannot be compared"}, Example(t)
 	class := test.Terms[0].Operand.Class()
 	switch {
@@ -182,9 +188,18 @@ func describeIncomparable(test *syntax.Test, t field.Tally) Problem {
 		p.Hint = "write a number like 1200.5, or a time like 2026-11-03 or -7d; another -w can leave these values out"
 	}
 
-	if t.IsFigure && test.Orders() && class != field.TextClass {
-		p.Hint = SkippedHint(test.Field, class, t)
-	} else if !field.IsNumber([]byte(t.Text)) {
+	incomparable := seen.CountByDoubt[field.Incomparable]
+	missesFigures := missesMatches || (t.IsFigure && test.Orders() && class != field.TextClass)
+	exampleClass := field.NewSortKey(field.Value{Kind: field.Text, Raw: []byte(t.Text)}, field.Ascending).Class
+	isOperandAtFault := exampleClass != field.TextClass && 2*incomparable > seen.Filled
+	switch {
+	case missesFigures && isOperandAtFault && exampleClass == field.TimeClass:
+		p.Hint = "the field holds times, so write a time like 2026-11-03 or -7d"
+	case missesFigures && isOperandAtFault:
+		p.Hint = "the field holds numbers, so write a number like 1200.5"
+	case missesFigures:
+		p.Hint = SkippedHint(test.Field, class, t, incomparable < seen.Filled)
+	case !field.IsNumber([]byte(t.Text)):
 		p.Hint = cmp.Or(ConversionHint(t), p.Hint)
 	}
 	return p
@@ -231,23 +246,26 @@ func LeftOutText(name string, class field.Class, skipped field.Tally) string {
 }
 
 // SkippedHint says how to convert or leave out the values of a field that look like figures, but are
-// not of a class.
-func SkippedHint(name string, class field.Class, skipped field.Tally) string {
+// not of a class. anyRead says that other values were read, and so would be left for a result.
+func SkippedHint(name string, class field.Class, skipped field.Tally, anyRead bool) string {
 	if skipped.IsUnreadable {
 		return UnreadableHint
 	}
 
+	conversion := cmp.Or(ConversionHint(skipped), "kvsh reads numbers like 1200.5 and times like 2026-11-03")
+	if !anyRead {
+		return conversion
+	}
+
 	// Suggest a glob for all values like the example, if that leaves out the example itself.
 	exclusion := name + `!="` + skipped.Text + `"`
-	hasOtherCharacters := strings.Trim(skipped.Text, "0123456789.-") != ""
+	hasOtherCharacters := strings.Trim(skipped.Text, "0123456789.eE+-") != ""
 	switch {
 	case class == field.NumberClass && hasOtherCharacters:
-		exclusion = name + "!=*[!0-9.-]*"
+		exclusion = name + "!=*[!0-9.eE+-]*"
 	case class == field.TimeClass && slashedDate().MatchString(skipped.Text):
 		exclusion = name + " not in ?/*,??/*"
 	}
-
-	conversion := cmp.Or(ConversionHint(skipped), "kvsh reads numbers like 1200.5 and times like 2026-11-03")
 	return conversion + "; to leave such values out, add -w " + quote.ForSh(exclusion)
 }
 

@@ -12,6 +12,7 @@ func TestIsTypoOf(t *testing.T) {
 		{"adress1", "address1"}:          true,
 		{"Sepal.Lenght", "Sepal.Length"}: true,
 		{".status", "status"}:            false,
+		{"is-an-admin", "is_an_admin"}:   true,
 		{"ip", "id"}:                     false,
 		{"cost", "host"}:                 false,
 		{"addr2", "addr1"}:               false,

@@ -132,7 +132,7 @@ func meantAsField(test *syntax.Test, seen *eval.TestObservations) (Problem, bool
 		Hint: "a condition cannot compare two fields; if you mean the text, put it in double quotes",
 
 		// level=error is a correct test of a text, even if the values also have a field "error".
-		MayBeMeant: !test.Orders() && !deservesWarning(test, seen, field.AsText),
+		MayBeMeant: !test.Orders() && !stillStands(test, seen, field.AsText),
 	}, true
 }
 

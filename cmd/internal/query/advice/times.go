@@ -47,11 +47,11 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 		return eval.LooksLikeDate(o.Value.Text())
 	case field.AsText:
 		if ordersByWord(test, "now") {
-			return deservesWarning(test, seen, field.AsText)
+			return stillStands(test, seen, field.AsText)
 		}
 		// A number or a time was compared with a word.
 		_, isTime := field.TimeOf(o.Value)
-		if deservesWarning(test, seen, field.AsText) {
+		if stillStands(test, seen, field.AsText) {
 			return isTime
 		}
 		// Most values are words, or the operand has matched one. So a number is more likely an ID

@@ -34,6 +34,9 @@ func (m *Machine) countDoubts(key string, isSelected bool) {
 			return
 		}
 		seen.tallyDoubtful(test, key, o)
+		if o.missesMatch && o.Doubt == field.Incomparable {
+			seen.MissedMatches.Add(key, o.Value)
+		}
 
 		// A key that may have been selected by mistake can make a command such as del refuse.
 		hasSelectedKey := isSelected && o.IsTrue
@@ -47,7 +50,7 @@ func (m *Machine) countDoubts(key string, isSelected bool) {
 	}
 }
 
-// tallyDoubtful adds the value that the doubt of o is about to the tally for a warning.
+// tallyDoubtful adds the value that the doubt of o is about to the tally of that doubt.
 func (seen *TestObservations) tallyDoubtful(test *syntax.Test, key string, o *Outcome) {
 	// A tally keeps one example, and prefers a value that looks numeric, such as $90, to a
 	// placeholder such as NA. A date with many letters, like the output of date(1), would not look
@@ -73,7 +76,7 @@ func isUnparsedDate(test *syntax.Test, o *Outcome) bool {
 func numericTallyOf(key string, v field.Value) field.Tally {
 	var tally field.Tally
 	tally.Add(key, v)
-	tally.IsFigure = true
+	tally.IsFigure, tally.IsAmountOrDate = true, true
 	return tally
 }
 
@@ -171,6 +174,15 @@ func LooksLikeDate(text []byte) bool {
 		return false
 	}
 	return yearOrClock().Match(text) || UnsortableTime().Match(text)
+}
+
+// isDateInOtherFormat is a stricter LooksLikeDate, which rejects labels such as 2026-Q1. It accepts
+// 01/31/26, and a time in a zone such as EST.
+func isDateInOtherFormat(text []byte) bool {
+	if field.Misorders(text) && UnsortableTime().Match(text) {
+		return true
+	}
+	return bytes.ContainsRune(text, ':') && yearOrClock().Match(text)
 }
 
 // yearOrClock matches a year such as 2026, or a time of day such as 8:00 or 8 pm.

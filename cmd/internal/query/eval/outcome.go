@@ -35,6 +35,10 @@ type Outcome struct {
 	// isRisky means that acting on the outcome may be a mistake. It is false if the only doubts are
 	// about values that clearly differ from the operand, as "timeout" does from 200.
 	isRisky bool
+
+	// missesMatch means that a test of equality may have matched Value if kvsh could read it, as
+	// total=1200 would match "1,200".
+	missesMatch bool
 }
 
 // isCertain reports whether the outcome has no doubt. EmptyField does not count as one, because it
@@ -47,6 +51,7 @@ func (o *Outcome) reset() {
 	o.Doubt = field.NoDoubt
 	o.IsAccident = false
 	o.isRisky = false
+	o.missesMatch = false
 }
 
 // addCertainMatch merges a match without a doubt into o.
@@ -69,6 +74,18 @@ func (o *Outcome) addDoubtful(term *syntax.Term, v field.Value, passes bool, dou
 	if passes || isReplaceable {
 		o.IsTrue = passes
 		o.setDoubt(doubt, v)
+	}
+}
+
+// addIncomparable follows addDoubtful if a test of equality could not compare v with a term.
+func (o *Outcome) addIncomparable(term *syntax.Term, v field.Value) {
+	// Few outcomes are risky, so testing that first keeps a scan fast.
+	if !o.isRisky || o.IsTrue || o.missesMatch {
+		return
+	}
+	if term.Operand.IsSpelledAs(v) || (term.Operand.MayBeTime() && isDateInOtherFormat(v.Text())) {
+		o.missesMatch = true
+		o.setDoubt(field.Incomparable, v)
 	}
 }
 
