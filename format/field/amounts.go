@@ -23,6 +23,20 @@ func isCode(text []byte) bool {
 	return isHash(text) || isPostalCode(text) || (hasInnerLetter && isAlphanumeric(text) && !hasOnlyWords(text))
 }
 
+// startsLikeCode is a quick test for the commonest codes, such as A17 and ORD-17, which keeps a scan
+// of them fast. They begin with letters that are neither a month nor a currency.
+func startsLikeCode(text []byte) bool {
+	n := 0
+	for n < len(text) && isLetter(rune(text[n])) {
+		n++
+	}
+	isBeforeNumber := n < len(text) && (isDigit(text[n]) || text[n] == '-')
+	if n == 0 || !isBeforeNumber {
+		return false
+	}
+	return n == 1 || (!startsWithMonth(text) && !isCurrency(text[:n]))
+}
+
 func isNoDigit(r rune) bool { return r < '0' || r > '9' }
 
 // isHash reports whether text is hexadecimal, and at least as long as a short hash of Git.
@@ -47,23 +61,26 @@ func isPostalCode(text []byte) bool {
 
 // isCurrency reports whether the text beside a number names a currency, as $, US$ and EUR do.
 func isCurrency(text []byte) bool {
-	switch string(bytes.Trim(text, "+-(). ")) {
+	switch string(bytes.TrimFunc(text, func(r rune) bool { return !isLetter(r) })) {
 	case "USD", "EUR", "GBP", "JPY", "CHF", "CAD", "AUD", "NZD", "CNY", "HKD", "SGD", "KRW", "INR", "SEK", "NOK", "DKK",
 		"PLN", "CZK", "HUF", "RUB", "TRY", "BRL", "MXN", "ZAR", "Rs", "kr":
 		return true
 	}
-	return bytes.ContainsFunc(text, func(r rune) bool { return unicode.Is(unicode.Sc, r) })
+	return bytes.ContainsFunc(text, func(r rune) bool { return r == '$' || (r > unicode.MaxASCII && unicode.Is(unicode.Sc, r)) })
 }
 
 // IsSpelledAs reports whether v, which cannot be compared with o, would be the number o without its
 // currency and its separators. So 1200 is spelled as "$1,200.00" and as "1.200,00 €", and 20261101
 // as the date 2026-11-01.
 func (o *Operand) IsSpelledAs(v Value) bool {
+	if !o.isNumber {
+		return false
+	}
 	var s scalar
 	s.classify(v)
 	text := string(s.text)
 	start, end := strings.IndexAny(text, "0123456789"), len(strings.TrimRightFunc(text, isNoDigit))
-	if !o.isNumber || start < 0 {
+	if start < 0 {
 		return false
 	}
 	if s.isDate() {

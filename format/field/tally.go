@@ -37,6 +37,9 @@ func (t *Tally) Add(key string, v Value) {
 	}
 
 	text := v.Text()
+	if t.IsFigure && !v.IsUnreadable() && startsLikeCode(text) {
+		return
+	}
 	example := Tally{N: t.N, IsUnreadable: v.IsUnreadable(), IsFigure: looksNumeric(text)}
 	example.IsAmountOrDate = example.IsFigure && !isCode(text)
 	if t.N == 1 || example.rank() > t.rank() {

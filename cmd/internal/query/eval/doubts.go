@@ -179,10 +179,11 @@ func LooksLikeDate(text []byte) bool {
 // isDateInOtherFormat is a stricter LooksLikeDate, which rejects labels such as 2026-Q1. It accepts
 // 01/31/26, and a time in a zone such as EST.
 func isDateInOtherFormat(text []byte) bool {
-	if field.Misorders(text) && UnsortableTime().Match(text) {
-		return true
+	// The cheap tests spare most texts the regular expressions.
+	if bytes.IndexByte(text, ':') >= 0 {
+		return yearOrClock().Match(text)
 	}
-	return bytes.ContainsRune(text, ':') && yearOrClock().Match(text)
+	return len(text) >= len("1/1/26") && field.Misorders(text) && UnsortableTime().Match(text)
 }
 
 // yearOrClock matches a year such as 2026, or a time of day such as 8:00 or 8 pm.
