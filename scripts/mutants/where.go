@@ -104,8 +104,8 @@ var refusalMutants = []mutant{
 		tests: "^TestScripts$/^wrong_answers$",
 	},
 	{
-		name: "where: an unseen field needs its dot", promise: "del deletes only what was meant", file: "cmd/internal/query/advice/field_names.go",
-		old: `.HasPassed && !isVouchedFor`, new: `.HasPassed && false`,
+		name: "where: a test that is true without its field is refused", promise: "del deletes only what was meant", file: "cmd/internal/query/advice/field_names.go",
+		old: `observed.Tests[test.ID].HasPassed`, new: `false`,
 		tests: "^TestScripts$/^where_unseen$",
 	},
 	{
