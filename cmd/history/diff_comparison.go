@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"strings"
 
@@ -10,9 +11,12 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/query/advice"
+	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/format/field"
 )
 
 // A comparison is one run of diff. It finds the selected differences between two states, and writes
@@ -113,8 +117,12 @@ func (c *comparison) compareStates(ctx context.Context, from, to engine.Tx) erro
 	c.from, c.to = from, to
 
 	mayMeanRevisions := c.options.mayMeanRevisions(c.sides)
-	if mayMeanRevisions && !hasNumericKeys(c.s, from, to) {
+	if mayMeanRevisions && !c.hasNumericKeys() {
 		return exit.Usagef("--from and --to select keys, and no key begins with a digit").WithHint(revisionsHint)
+	}
+
+	if err := c.checkFieldNames(); err != nil {
+		return err
 	}
 
 	const asAbsent = "they are compared as if they had not existed"
@@ -213,14 +221,81 @@ func (o *diffOptions) mayMeanRevisions(sides []changes.Side) bool {
 
 const revisionsHint = "to compare revisions, write diff A B"
 
-// hasNumericKeys reports whether a key in one of the states may begin with a digit.
-func hasNumericKeys(s *session.Session, states ...engine.Tx) bool {
+// comparedFamilies returns a transaction for each compared column family of both states. It ignores
+// errors, which the comparison reports.
+func (c *comparison) comparedFamilies() (families []engine.Tx) {
+	for _, state := range []engine.Tx{c.from, c.to} {
+		names := []string{c.s.Settings.Family}
+		if c.s.Settings.Family == "" {
+			others, _ := query.Families(state)
+			names = append(names, others...)
+		}
+		for _, name := range names {
+			families = append(families, state.In(name))
+		}
+	}
+	return families
+}
+
+// hasNumericKeys reports whether a compared key may begin with a digit.
+func (c *comparison) hasNumericKeys() bool {
 	// The keys that begin with a digit lie between "0" and the character after "9".
 	firstNumericKey := engine.Range{From: "0", To: string(rune('9' + 1)), Limit: 1}
-	return slices.ContainsFunc(states, func(tx engine.Tx) bool {
-		n, err := tx.In(s.Settings.Family).Count(firstNumericKey)
+	return slices.ContainsFunc(c.comparedFamilies(), func(tx engine.Tx) bool {
+		n, err := tx.Count(firstNumericKey)
 		return n > 0 || err != nil
 	})
+}
+
+// checkFieldNames returns an error if --where names a field that neither state has, and that is a
+// near miss of one in their first values. It is for states in other files, because the selector
+// checks the names only against the session's database.
+func (c *comparison) checkFieldNames() error {
+	hasOtherFile := slices.ContainsFunc(c.sides, func(side changes.Side) bool { return side.Path != "" })
+	if c.options.sel.Where == nil || !hasOtherFile {
+		return nil
+	}
+
+	const sampleSize = 100
+	for _, name := range c.s.Settings.QueriedFields {
+		var known []string
+		for e := range c.entries(sampleSize) {
+			known = advice.AppendPaths(known, field.Parse(e.Value), "", strings.Count(name, ".")+1)
+		}
+		i := slices.IndexFunc(known, func(existing string) bool { return field.IsNearMiss(name, existing) })
+		if i >= 0 && !c.hasField(name) {
+			return exit.Refusedf("no value has the field %s; did you mean %s?", quote.Word(name), quote.Word(known[i])).
+				WithHint("if the name is right and the field is only rare, write " + quote.Word("."+name))
+		}
+	}
+	return nil
+}
+
+// hasField reports whether a compared value has the field.
+func (c *comparison) hasField(name string) bool {
+	set := field.NewSet(name)
+	for e := range c.entries(0) {
+		if set.Find(e.Key, e.Value)[0].Kind != field.Missing {
+			return true
+		}
+	}
+	return false
+}
+
+// entries yields the compared entries of both states, at most limit from each column family unless
+// limit is 0. An error only ends the sequence.
+func (c *comparison) entries(limit int) iter.Seq[engine.Entry] {
+	r := c.keyRange
+	r.Limit, r.Borrow = limit, true
+	return func(yield func(engine.Entry) bool) {
+		for _, tx := range c.comparedFamilies() {
+			for e, err := range tx.Scan(r) {
+				if err != nil || !yield(e) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // warnOfErased warns of the compared keys that a state lacks only because forget has erased them,

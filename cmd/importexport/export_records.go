@@ -31,6 +31,7 @@ type recordExport struct {
 	options *exportOptions
 	format  files.Format
 	out     io.Writer
+	file    *files.Exporter // set by write
 
 	records       int64
 	expiring      int  // records with a TTL
@@ -41,7 +42,9 @@ type recordExport struct {
 }
 
 // exportRecords writes each key with its whole value, and returns the number of keys.
-func exportRecords(ctx context.Context, s *session.Session, o exportOptions, f files.Format, w io.Writer) (int64, error) {
+func exportRecords(
+	ctx context.Context, s *session.Session, o *exportOptions, f files.Format, w io.Writer, check listing.ExportCheck,
+) (int64, error) {
 	keys, err := o.Resolve(ctx)
 	if err != nil {
 		return 0, err
@@ -55,7 +58,7 @@ func exportRecords(ctx context.Context, s *session.Session, o exportOptions, f f
 	}
 
 	defer o.order.Close()
-	x := &recordExport{s: s, options: &o, format: f, out: w}
+	x := &recordExport{s: s, options: o, format: f, out: w}
 	err = s.DB.ViewAt(progress.Context(ctx), o.At, func(tx engine.Tx) error {
 		tx, err := o.order.Sorted(ctx, s, o.Filter(ctx, progress.Scanning(tx)), keys)
 		if err != nil {
@@ -63,6 +66,13 @@ func exportRecords(ctx context.Context, s *session.Session, o exportOptions, f f
 		}
 		return x.write(ctx, tx, keys)
 	})
+	if err == nil {
+		progress.End()
+		if err := check(x.records); err != nil {
+			return 0, err
+		}
+		err = x.file.Close()
+	}
 	if err == nil {
 		// Detect a closed pipe before the notices, which would describe output that nobody got.
 		err = s.Data.Flush()
@@ -85,7 +95,7 @@ func isTerminal(s *session.Session, w io.Writer) bool {
 // isDump reports whether the format is the text dump of Berkeley DB or LMDB.
 func (x *recordExport) isDump() bool { return x.format == files.Dump || x.format == files.LMDB }
 
-// write writes the whole file: the current column family, and with --all the others.
+// write writes all but the end of the file: the current column family, and with --all the others.
 func (x *recordExport) write(ctx context.Context, tx engine.Tx, keys engine.Range) error {
 	families, err := query.Families(tx)
 	if err != nil {
@@ -107,6 +117,7 @@ func (x *recordExport) write(ctx context.Context, tx engine.Tx, keys engine.Rang
 		return err
 	}
 
+	x.file = file
 	x.isFamilyEmpty = current != "" && !slices.Contains(families, current)
 	if !x.options.all {
 		x.otherFamilies, families = len(families), nil
@@ -126,10 +137,7 @@ func (x *recordExport) write(ctx context.Context, tx engine.Tx, keys engine.Rang
 	if errors.Is(err, engine.ErrDamaged) {
 		_ = file.Flush() // the damage is the error to report
 	}
-	if err != nil {
-		return err
-	}
-	return file.Close()
+	return err
 }
 
 // writeFamilies writes the selected keys of the current column family, and then of otherFamilies.

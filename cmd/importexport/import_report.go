@@ -27,6 +27,7 @@ func (f *loadedFile) report(ctx context.Context, s *session.Session, o *importOp
 
 	if o.Delete {
 		warnOfShortHistory(ctx, s, f.result, f.written)
+		noteAllReplaced(s, f.result, f.written)
 	}
 	f.encrypt.notePlainText(ctx, s, f.result)
 	f.reportReading(s, o)
@@ -95,6 +96,14 @@ func reportCounts(s *session.Session, r engine.LoadResult, took time.Duration) e
 	}
 	s.Note(text)
 	return nil
+}
+
+// noteAllReplaced says that --delete has found none of the stored keys in the input, unless -y shows
+// that the user expects that.
+func noteAllReplaced(s *session.Session, r engine.LoadResult, w dbconn.WriteResult) {
+	if r.Deleted > 0 && commonKeys(r) == 0 && !s.Settings.Yes {
+		s.TellOfWrite(notice.Note("the input has none of the stored keys").WithUndo("to bring them back"), w)
+	}
 }
 
 // warnOfShortHistory warns if a database has missed the long history of a feed, which is an input

@@ -65,6 +65,9 @@ import (
 //	FallbackFamily string // see Importer.ImpliedFamily
 type ImportOptions codec.Options
 
+// SelectsFields reports whether Key, Value or Number is set.
+func (o *ImportOptions) SelectsFields() bool { return (*codec.Options)(o).SelectsFields() }
+
 // CheckTable validates the options for tables and text encodings, and normalizes Separator.
 func (o *ImportOptions) CheckTable() error {
 	o.Separator = separatorNamed(o.Separator)

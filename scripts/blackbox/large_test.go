@@ -70,7 +70,11 @@ func (d db) duplicate(t *testing.T) db {
 func bulkWrites(t *testing.T, r *rand.Rand) [][]string {
 	t.Helper()
 	feed := filepath.Join(t.TempDir(), "feed.jsonl")
-	if err := os.WriteFile(feed, []byte(jsonl(t, plainRecords(r, beyondBulk))), 0o600); err != nil {
+	records := map[string]string{}
+	for key, value := range plainRecords(r, beyondBulk) {
+		records[strings.TrimPrefix(key, "r:")] = value
+	}
+	if err := os.WriteFile(feed, []byte(jsonl(t, records)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return [][]string{

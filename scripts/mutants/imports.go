@@ -9,7 +9,7 @@ var importMutants = []mutant{
 	},
 	{
 		name: "import: a first import refuses to lose columns", promise: "no column is dropped unasked", file: "cmd/internal/importer/loss.go",
-		old: "if in.o.selectsFields() ||", new: "if true || in.o.selectsFields() ||",
+		old: "if in.o.SelectsFields() ||", new: "if true || in.o.SelectsFields() ||",
 		tests: "^TestScripts$/^import_first$",
 	},
 	{
@@ -61,5 +61,25 @@ var importMutants = []mutant{
 		name: "import: --add-prefix doubles no prefix", promise: "an export is not stored a second time", file: "cmd/internal/importer/input.go",
 		old: "if in.prefixed == 0 || in.prefixed < in.count", new: "if in.prefixed >= 0 || in.prefixed < in.count",
 		tests: "^TestScripts$/^import_prefix$",
+	},
+	{
+		name: "import: --omit refuses a similar field in a file", promise: "a misspelled field is not stored", file: "cmd/internal/importer/input.go",
+		old: "if !in.o.IsFile || hasCommitted {", new: "if true || hasCommitted {",
+		tests: "^TestScripts$/^import_omit_typo$",
+	},
+	{
+		name: "import: --delete asks if a prefix is forgotten", promise: "the keys of other prefixes survive", file: "cmd/internal/importer/unrelated.go",
+		old: "prefix != \"\" {", new: "false {",
+		tests: "^TestScripts$/^import_mirror$",
+	},
+	{
+		name: "export: a refused export has no end", promise: "a refused export empties no mirror", file: "cmd/importexport/export_records.go",
+		old: "check(x.records); err != nil", new: "check(x.records); false",
+		tests: "^TestScripts$/^export_refused$",
+	},
+	{
+		name: "export: a refused export appends nothing", promise: "a failure leaves the file as it was", file: "cmd/importexport/export.go",
+		old: "\tif s.Appends {", new: "\tif false {",
+		tests: "^TestScripts$/^export_refused$",
 	},
 }

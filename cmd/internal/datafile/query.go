@@ -63,18 +63,23 @@ func fitToQuery(ctx context.Context, pairs *importer.Snapshot, path string, o Op
 		pairs.ExpectExtraColumns()
 	}
 
-	lacksRows := pairs.HasLostRows && q.allowsNumbers()
+	lacksRows := q.needsNumbers(pairs)
 	lacksColumns := namesDroppedColumn && q.use != UsesPairs && q.use != UsesSettings
 	isComplete := !lacksRows && !lacksColumns
 	if isComplete || q.findsFieldInValues(ctx, pairs) {
 		return pairs
 	}
 
-	if lacksRows {
-		reason := notice.Note("the column key is not unique, so the rows are numbered")
-		return replaceWithTable(ctx, pairs, numbered, reason)
+	reading := pairs
+	if !lacksRows {
+		// Rows that are alike as pairs may still differ in another column.
+		reading = replaceWithTable(ctx, pairs, files.ImportOptions{Name: path, Key: "key"})
+		if !q.needsNumbers(reading) {
+			return reading
+		}
 	}
-	return replaceWithTable(ctx, pairs, files.ImportOptions{Name: path, Key: "key"})
+	reason := notice.Note("the column key is not unique, so the rows are numbered")
+	return replaceWithTable(ctx, reading, numbered, reason)
 }
 
 // replaceWithTable reads the file of pairs as a table, adds notes to the table, and closes pairs.
@@ -98,12 +103,14 @@ func replaceWithTable(
 
 func (q query) names(fieldPath string) bool { return slices.Contains(q.fields, fieldPath) }
 
-// allowsNumbers reports whether q needs the rows that a later row with the same key would replace,
-// and can do with row numbers as their keys.
-func (q query) allowsNumbers() bool {
+// needsNumbers reports whether q needs rows that later ones with the same key have replaced in a
+// reading, and can do with row numbers as their keys.
+func (q query) needsNumbers(reading *importer.Snapshot) bool {
+	lacksRows := (q.use == UsesRows && reading.HasLostRows) || (q.use == UsesDistinctRows && reading.HasLostValues)
+
 	// A query on the field "key" means the keys of the pairs, unless it also names the column .key.
 	queriesKeys := q.names(field.Key) && !q.names(keyColumn)
-	return q.use == UsesRows && !queriesKeys
+	return lacksRows && !queriesKeys
 }
 
 // expectsTable reports whether q treats the file at path as a table with the given columns. The

@@ -89,7 +89,7 @@ func (in *Input) lostRows() *loss {
 // lostColumns returns the loss of the columns beside key and value, or nil. With --key, --value or
 // --number, the user has said what the records consist of.
 func (in *Input) lostColumns() *loss {
-	if in.o.selectsFields() || in.expectsDroppedFields() {
+	if in.o.SelectsFields() || in.expectsDroppedFields() {
 		return nil
 	}
 
@@ -126,7 +126,7 @@ func (in *Input) expectsDroppedFields() bool {
 	isListing := in.records.IsOwnExport() || (slices.Contains(columns, "rev") && slices.Contains(columns, "time"))
 	return !slices.ContainsFunc(in.records.DroppedFields(), func(name string) bool {
 		isDerived := isListing && name == "size"
-		isOmitted := !in.o.selectsFields() && in.omitter.names(name)
+		isOmitted := !in.o.SelectsFields() && in.omitter.names(name)
 		return !isDerived && !isOmitted
 	})
 }
@@ -143,10 +143,10 @@ func (in *Input) partialResponse() (warning files.Warning, ok bool) {
 }
 
 // Shortfall returns an error if the import has stored its records, but has not done all that it was
-// asked to do. Call it after the commit, or after a dry run with isDry set.
-func (in *Input) Shortfall(isDry bool) error {
+// asked to do. Call it after the write. isCommitted is false in a dry run and in a transaction.
+func (in *Input) Shortfall(isCommitted bool) error {
 	imported := in.name() + " was imported"
-	if isDry {
+	if !isCommitted {
 		imported = in.name() + " would be imported"
 	}
 
@@ -201,8 +201,7 @@ func (in *Input) repeatNotices() []notice.Notice {
 		fate = "left out in favor of others"
 	}
 	text := fmt.Sprintf("%s %s with the same %s", format.Plural(in.repeats.count, "record"), fate, cmp.Or(o.Key, "key"))
-	isAsked := o.ExpectsRepeats && o.OnConflict == engine.Replace
-	warning := notice.AlertIf(in.repeats.losesData() && !isAsked, text)
+	warning := notice.AlertIf(in.repeats.losesData() && !o.ExpectsRepeats, text)
 
 	switch {
 	case o.Key == "" || in.pipedLoss != nil:

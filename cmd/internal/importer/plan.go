@@ -24,9 +24,9 @@ type Plan struct {
 	Result  engine.LoadResult
 	IsLarge bool // the changes are not in memory, so Each and Writes have to read the database again
 
-	// UnrelatedKey is set if --delete removes all stored keys, and one of their values does not
-	// resemble the input. It is the first such key.
-	UnrelatedKey string
+	// UnrelatedKey is set if --delete removes all stored keys, and one of them has a value that does
+	// not resemble the input, or is a key of the input after ForgottenPrefix. It is the first such key.
+	UnrelatedKey, ForgottenPrefix string
 
 	each func(changeFunc) error
 }
@@ -84,7 +84,7 @@ func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan
 	r := p.Result
 	deletesAll := s.o.Delete && r.Deleted > 0 && r.Changed+r.Same+r.Kept == 0
 	if deletesAll {
-		p.UnrelatedKey, err = p.findUnrelated()
+		err = p.findUnrelated(s.o.AddPrefix)
 	}
 	return p, err
 }

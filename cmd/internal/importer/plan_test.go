@@ -43,8 +43,9 @@ func commitPlan(t *testing.T, db engine.Store, text string, o Options, mayBeLarg
 
 func randomRecords(r *rand.Rand, families ...string) string {
 	var b strings.Builder
-	for range 1 + r.IntN(12) {
-		key := []string{"", "p:", "q:"}[r.IntN(3)] + fmt.Sprint(r.IntN(4))
+	for i := range 1 + r.IntN(12) {
+		// The first key lacks p:, because an import refuses to add a prefix that every key has.
+		key := []string{"", "q:", "p:"}[r.IntN(min(i+2, 3))] + fmt.Sprint(r.IntN(4))
 		b.WriteString(record(families[r.IntN(len(families))], key, fmt.Sprint(r.IntN(2))))
 	}
 	return b.String()

@@ -1,6 +1,7 @@
 package jsonfile
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 
 	"kvsh/format"
 	"kvsh/format/field"
+	"kvsh/format/files/internal/codec"
 )
 
 // An API returns its records in pages. A wrapper is the object around the records of one page:
@@ -26,6 +28,9 @@ type pages struct {
 	records int64  // the number of records in those pages
 	failure string // the path of a member that reports a failure, or ""
 	latest  page
+
+	// possibleFailure is like failure, for a member that may as well describe the records.
+	possibleFailure string
 }
 
 // A page is what one wrapper says about the other pages.
@@ -120,9 +125,22 @@ func (p *pages) addSign(f member, r role, path string) {
 
 	switch r {
 	case failureRole:
-		p.failure = path
+		if mayBeData(f, path) {
+			p.possibleFailure = path
+		} else {
+			p.failure = path
+		}
+	case successRole:
+		if isOneOf(f.value, "error", "fail", "failed", "failure") {
+			p.failure = path
+		}
 	case nextRole:
-		p.latest.next = path
+		// A time may as well announce the next version of the feed.
+		if quotedDate().Match(f.value) {
+			p.latest.cursor = path
+		} else {
+			p.latest.next = path
+		}
 	case cursorRole:
 		p.latest.cursor = path
 	case pageCountRole:
@@ -137,6 +155,30 @@ func (p *pages) addSign(f member, r role, path string) {
 			p.latest.reachesTotal = true
 		}
 	}
+}
+
+var quotedDate = codec.LazyRegexp(`^"\d{4}-\d\d-\d\d[T "]`)
+
+// isOneOf reports whether a JSON value is a string with one of the words, in any case.
+func isOneOf(value []byte, words ...string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return bytes.EqualFold(value, []byte(`"`+word+`"`)) })
+}
+
+// mayBeData reports whether the member f at path, whose name speaks of a failure, could be part of a
+// complete response, as "failed": 1 is in a report on tests.
+func mayBeData(f member, path string) bool {
+	name := plainName(f)
+	_, err := strconv.ParseFloat(strings.Trim(string(f.value), `"`), 64)
+	switch {
+	case strings.HasPrefix(path, "_shards."): // Elasticsearch lacks the records of these shards.
+		return false
+	case err == nil:
+		isCode := name == "error" || strings.HasSuffix(name, "code")
+		return !isCode
+	case f.value[0] == '[':
+		return strings.Contains(name, "fail")
+	}
+	return quotedDate().Match(f.value) || isOneOf(f.value, "none", "no", "false", "null", "n/a")
 }
 
 // warning returns a warning if the input seems to be incomplete, and otherwise "".
@@ -158,15 +200,18 @@ func (p *pages) warning() string {
 		return about(latest.pageCount.path, fmt.Sprintf("announces %d pages, but it has %d", latest.pageCount.n, p.count))
 	case latest.cursor != "" && !latest.saysIsLast:
 		return about(latest.cursor, "says that more records follow")
+	case p.possibleFailure != "":
+		return about(p.possibleFailure, "may report a failure")
 	}
 	return ""
 }
 
 // isClearlyIncomplete reports whether there would be a warning even without the weak signs: a
-// cursor, which some APIs also send with the last page, and counts whose names may mean something
-// else.
+// cursor, which some APIs also send with the last page, counts whose names may mean something
+// else, and a possible failure.
 func (p *pages) isClearlyIncomplete() bool {
 	certain := *p
+	certain.possibleFailure = ""
 	latest := &certain.latest
 	latest.cursor, latest.total.n, latest.pageCount.n = "", latest.total.unambiguous, latest.pageCount.unambiguous
 	return certain.warning() != ""

@@ -49,7 +49,7 @@ func LooksLikeListing(j *codec.Job) bool {
 // isEscapedPair reports whether line is a record that list -v has escaped so that it is not taken
 // for a header, such as \x6bey<tab>value.
 func isEscapedPair(line []byte) bool {
-	if !bytes.HasPrefix(line, []byte(`\x`)) {
+	if !bytes.HasPrefix(line, []byte(`\`)) {
 		return false
 	}
 	r := row{dialect: exportDialect(TSV)}
