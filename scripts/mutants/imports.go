@@ -80,6 +80,6 @@ var importMutants = []mutant{
 	{
 		name: "export: a refused export appends nothing", promise: "a failure leaves the file as it was", file: "cmd/importexport/export.go",
 		old: "\tif s.Appends {", new: "\tif false {",
-		tests: "^TestScripts$/^export_refused$",
+		tests: "^TestShellAppendsWholeExport$",
 	},
 }
