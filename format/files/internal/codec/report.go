@@ -23,6 +23,7 @@ type Report struct {
 	KeyFields     []string         // the fields of a composite key
 	ExpiryNames   []string         // the fields that have supplied an expiry
 	MayBeEmpty    bool             // the input is complete even if it has no records
+	IsMap         bool             // the input is one JSON object, each of whose fields is a key
 	IsOwnExport   bool             // the input has the header of an export
 
 	// PossibleColumns is set if the reader has only guessed that the input consists of keys and

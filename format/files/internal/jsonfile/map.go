@@ -58,6 +58,7 @@ func (m *jsonReader) hasOneRecordList() bool {
 // text null with Options.KeepsNull.
 func (m *jsonReader) emitMap() error {
 	m.Report.Assume("one object, key = field name")
+	m.Report.IsMap = true
 	for _, f := range m.members {
 		switch {
 		case f.isNull() && m.Opt.KeepsNull:

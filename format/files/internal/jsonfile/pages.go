@@ -136,7 +136,7 @@ func (p *pages) addSign(f member, r role, path string) {
 		}
 	case nextRole:
 		// A time may as well announce the next version of the feed.
-		if quotedDate().Match(f.value) {
+		if plainName(f) == "next" && quotedDate().Match(f.value) {
 			p.latest.cursor = path
 		} else {
 			p.latest.next = path
@@ -173,10 +173,7 @@ func mayBeData(f member, path string) bool {
 	case strings.HasPrefix(path, "_shards."): // Elasticsearch lacks the records of these shards.
 		return false
 	case err == nil:
-		isCode := name == "error" || strings.HasSuffix(name, "code")
-		return !isCode
-	case f.value[0] == '[':
-		return strings.Contains(name, "fail")
+		return strings.Contains(name, "fail") && !strings.HasSuffix(name, "code")
 	}
 	return quotedDate().Match(f.value) || isOneOf(f.value, "none", "no", "false", "null", "n/a")
 }
