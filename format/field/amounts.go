@@ -16,11 +16,17 @@ func isCode(text []byte) bool {
 	firstDigit := slices.IndexFunc(text, isDigit)
 	prefix, rest := text[:firstDigit], text[firstDigit:]
 	if bytes.ContainsFunc(prefix, isLetter) {
-		return !startsWithMonth(prefix) && !isCurrency(prefix)
+		return !startsWithMonth(prefix) && !isCurrency(prefix) && !isAmountAfterWord(prefix, rest)
 	}
 
 	hasInnerLetter := bytes.ContainsFunc(bytes.TrimRightFunc(rest, isNoDigit), isLetter)
 	return isHash(text) || isPostalCode(text) || (hasInnerLetter && isAlphanumeric(text) && !hasOnlyWords(text))
+}
+
+// isAmountAfterWord reports whether a text is an amount in a currency that isCurrency does not list, as
+// AED 1,200 and Fr. 9.50 are. A code has neither thousands nor decimals.
+func isAmountAfterWord(prefix, rest []byte) bool {
+	return bytes.HasSuffix(prefix, []byte(" ")) && bytes.ContainsAny(rest, ",.") && len(bytes.Trim(rest, "0123456789,.")) == 0
 }
 
 // startsLikeCode is a quick test for the commonest codes, such as A17 and ORD-17, which keeps a scan

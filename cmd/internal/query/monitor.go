@@ -195,7 +195,7 @@ func (m *Monitor) Warn(ctx context.Context) {
 // examineUnseenField decides whether a field that no job has had is a mistake or is optional, and
 // tells the user.
 func (m *Monitor) examineUnseenField(ctx context.Context, test *syntax.Test) {
-	problem := advice.UnseenField(m.where.observed(), test)
+	problem := advice.UnseenField(m.where.tree, m.where.observed(), test)
 	isOptional := problem.MayBeMeant && !m.sel.checkName(ctx, m.s, test.Field).isMistake()
 	if !isOptional {
 		m.where.markReported(test)
