@@ -8,7 +8,7 @@ import (
 )
 
 // A refused export appends nothing, even beyond its buffers. The rows of an accepted one start on a new
-// line, and end as those of the file do.
+// line, and have the line endings of the file.
 func TestShellAppendsWholeExport(t *testing.T) {
 	dir := t.TempDir()
 	tables := map[string]struct{ before, after string }{

@@ -107,10 +107,13 @@ func (o *Operand) IsSpelledAs(v Value) bool {
 	if strings.ContainsAny(prefix, "-(") {
 		sign = "-"
 	}
-	// Either a point or a comma may be the decimal mark.
+	// Either a point or a comma may be the decimal mark, but the comma in 1,000 separates thousands.
 	return slices.ContainsFunc([]string{".", ","}, func(mark string) bool {
 		var d decimal
 		integer, fraction, _ := strings.Cut(figure, mark)
+		if mark == "," && len(fraction) == len("000") && !strings.Contains(integer, ".") {
+			return false
+		}
 		plain := sign + withoutGrouping(integer) + "." + fraction
 		return d.parse([]byte(plain)) && d.compare(&o.number) == 0
 	})
