@@ -2,6 +2,7 @@ package proc
 
 import (
 	"context"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -18,16 +19,16 @@ const (
 	maxWaitForInput = 10 * time.Second
 )
 
-// HasOwnInput reports whether stdin has data that is meant for this process, as in "date | kvsh".
-// Data that the process shares with its parent does not count, because it may belong to a loop such
-// as "while read". The result is also false if the parent's stdin cannot be examined. HasOwnInput
-// reads nothing.
+// HasOwnInput reports whether stdin is a pipe or a file with data that is meant for this process, as
+// in "date | kvsh". Data that the process shares with its parent does not count, because it may
+// belong to a loop such as "while read". The result is also false if the parent's stdin cannot be
+// examined, as on any system but Linux. HasOwnInput reads nothing.
 //
 // It waits for data for inputPoll. If isPatient is set and the writer of the pipe is not the parent
 // itself, it waits for up to maxWaitForInput, and then assumes that the writer is only slow.
 func HasOwnInput(ctx context.Context, stdin *os.File, isPatient bool) bool {
 	own, err := stdin.Stat()
-	if err != nil || own.Mode()&fs.ModeDevice != 0 { // Terminals and /dev/null are devices.
+	if err != nil || (!own.Mode().IsRegular() && own.Mode()&fs.ModeNamedPipe == 0) {
 		return false
 	}
 	parentFiles := "/proc/" + strconv.Itoa(os.Getppid()) + "/fd/"
@@ -36,24 +37,23 @@ func HasOwnInput(ctx context.Context, stdin *os.File, isPatient bool) bool {
 		return false
 	}
 
-	fd := int(stdin.Fd())
-	mayWait := isPatient && own.Mode()&fs.ModeNamedPipe != 0
-	for deadline := time.Now().Add(maxWaitForInput); ctx.Err() == nil; {
-		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(inputPoll.Milliseconds()))
+	if own.Mode().IsRegular() {
+		offset, err := stdin.Seek(0, io.SeekCurrent)
+		return err == nil && offset < own.Size()
+	}
+
+	for deadline := time.Now().Add(maxWaitForInput); time.Now().Before(deadline); {
+		pipe := []unix.PollFd{{Fd: int32(stdin.Fd()), Events: unix.POLLIN}}
+		ready, err := unix.Poll(pipe, int(inputPoll.Milliseconds()))
 		if err == unix.EINTR {
 			continue
 		}
-		if err != nil || ready > 0 || !mayWait || hasOpen(parentFiles, own) {
-			break
-		}
-		if time.Now().After(deadline) {
-			return true
+		// An empty pipe without a writer is ready too, but has only POLLHUP.
+		if err != nil || ready > 0 || !isPatient || ctx.Err() != nil || hasOpen(parentFiles, own) {
+			return pipe[0].Revents&unix.POLLIN != 0
 		}
 	}
-
-	// The end of the input also counts as ready, so ask how many bytes there are.
-	size, err := unix.IoctlGetUint32(fd, unix.TIOCINQ)
-	return err == nil && size > 0
+	return true
 }
 
 // hasOpen reports whether a process has a file open. dir is its fd directory in /proc, with a final
