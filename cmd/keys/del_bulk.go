@@ -124,10 +124,10 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 // there is one only on a terminal, or in strict mode.
 func nothingToDelete(s *session.Session) error {
 	isStrictCommand := s.Settings.Strict && s.Origin == session.FromArgs
-	if !s.ErrTerminal && !isStrictCommand {
-		return exit.ErrNothingSelected
+	if s.ErrTerminal || isStrictCommand {
+		s.Note("no keys selected; --ignore-missing makes that a success")
 	}
-	return s.ConditionError(exit.NothingSelected("no keys selected; --ignore-missing makes that a success"))
+	return exit.ErrNothingSelected
 }
 
 // planDeletion counts the selected keys. It also returns a preview of them, or nil if the session

@@ -57,7 +57,7 @@ func ShellSettings() []ShellSetting {
 			},
 		},
 		switchSetting("timer", "report how long each command takes", func(set *Settings) *bool { return &set.Timer }),
-		switchSetting("strict", "refuse even lines that may be right, as with --strict", func(set *Settings) *bool { return &set.Strict }),
+		switchSetting("strict", "refuse more lines, as with --strict", func(set *Settings) *bool { return &set.Strict }),
 		{
 			Name: "keymap", About: "key bindings: emacs or vi", Words: []string{"emacs", "vi"},
 			get: (*Session).Keymap,
