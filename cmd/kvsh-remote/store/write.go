@@ -46,6 +46,9 @@ func (t *tx) write(key string, e engine.Entry) error {
 func (t *tx) Set(key string, value []byte) error { return t.set(key, value, time.Time{}) }
 
 func (t *tx) SetExpiring(key string, value []byte, at time.Time) error {
+	if at.IsZero() {
+		return t.Set(key, value)
+	}
 	return t.set(key, value, time.UnixMilli(engine.ExpiryMillis(at)))
 }
 
