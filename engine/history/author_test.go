@@ -139,7 +139,6 @@ func (m *authorModel) undo(runner string, o history.UndoOptions, target func(nam
 			writes[name] = modelWrite{value: m.writes[name][i].value, isUndo: true, restores: i}
 		}
 	}
-	o.Note = true
 	if _, err := history.Undo(m.t.Context(), m.stores[runner], o); err != nil {
 		m.t.Fatal(err)
 	}

@@ -64,7 +64,7 @@ func (r *sharedRecord) set(author, value string) {
 // undo runs an undo as runner, and checks the value that it leaves.
 func (r *sharedRecord) undo(runner string, o history.UndoOptions, want string) (report history.UndoReport) {
 	r.t.Helper()
-	o.Note, o.Format, o.Report = true, change.JSON{}, &report
+	o.Format, o.Report = change.JSON{}, &report
 	if _, err := history.Undo(r.t.Context(), r.as(runner), o); err != nil {
 		r.t.Fatal(err)
 	}

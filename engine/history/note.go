@@ -8,8 +8,8 @@ import (
 	"kvsh/engine"
 )
 
-// If UndoOptions.Note is set, an undo records in a note which revisions it has reverted. All notes
-// are written to one reserved key, so the versions of that key are the list of these undos.
+// An undo records in a note which revisions it has reverted. All notes are written to one reserved
+// key, so the versions of that key are the list of undos.
 const (
 	undoFamily = ".undo"
 	undoKey    = "last"
@@ -171,7 +171,7 @@ func (u *undo) scope(tx Tx) undoScope {
 	return scopeAll
 }
 
-// IsUndo reports whether a revision was written by an Undo that had Note set.
+// IsUndo reports whether a revision was written by Undo.
 func IsUndo(ctx context.Context, db engine.Store, rev engine.Rev) (isUndo bool, err error) {
 	err = db.View(ctx, func(plain engine.Tx) error {
 		tx, err := txOf(plain)

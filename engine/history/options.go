@@ -22,8 +22,7 @@ type UndoOptions struct {
 	Through engine.Rev
 
 	// Again reverts the newest revision that was written here and is neither an undo nor undone.
-	// Redo reverts the last undo, unless something else was written here since. Both recognize only
-	// the undos that had Note set.
+	// Redo reverts the last undo, unless something else was written here since.
 	Again, Redo bool
 
 	// Author reverts all revisions that this author wrote here, as far back as To or the history
@@ -47,9 +46,8 @@ type UndoOptions struct {
 	// whole.
 	Format Format
 
-	// Note records in the same transaction that the commit is an undo, as kvsh undo always does.
-	// Without it, later undos take the commit for an ordinary write: Again and Redo do not
-	// recognize it, and undoing a second Author leaves the keys that it wrote.
+	// Note has no effect. Every undo records in its own transaction that it is an undo, so that
+	// later undos do not take it for an ordinary write.
 	Note bool
 
 	// Key reverts the last change of this key in Family. The other options revert the changes in
@@ -60,7 +58,7 @@ type UndoOptions struct {
 	Selects func(key string) bool
 
 	// Force also reverts keys that later revisions have changed. A key has not changed if an undo
-	// with Note set has put it back as the reverted revisions left it.
+	// has put it back as the reverted revisions left it.
 	Force bool
 
 	// KeepChanged leaves the keys that later revisions have changed, lists them in UndoReport.Kept,

@@ -71,7 +71,7 @@ func TestLargeUndoBesideUnrelatedWrite(t *testing.T) {
 		if _, err := Undo(t.Context(), onlyLoads{db}, c.o); err != nil {
 			t.Fatal(err)
 		}
-		got, _, err := fixture.Dump(db, engine.Newest)
+		got, err := dumpWithoutNote(db, engine.Newest)
 		if d := fixture.Differ(got, c.want); err != nil || d != "" {
 			t.Errorf("after Undo(%+v): %v %s", c.o, err, d)
 		}
