@@ -87,7 +87,7 @@ func (db *DB) isDueToRemoval(err error) bool {
 // the place of this one after its last commit. The new database was fsynced before it got its name,
 // so no commit is left to fsync.
 func (db *DB) hasSuccessor() bool {
-	man, err := manifest.Read(vfs.At(db.opts.FS, db.path))
+	man, err := manifest.Read(vfs.At(db.opts.FS, db.dir.Path()))
 	if err != nil {
 		return false
 	}

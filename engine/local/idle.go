@@ -47,7 +47,7 @@ func (db *DB) releaseIfStale() {
 // isBaseStale reports whether some files of db.base may have been removed. An error counts as
 // stale. The caller holds mu.
 func (db *DB) isBaseStale() bool {
-	info, err := db.opts.FS.Stat(db.path)
+	info, err := db.opts.FS.Stat(db.dir.Path())
 	if err != nil || !vfs.SameFile(info, db.dirInfo) {
 		return true
 	}
