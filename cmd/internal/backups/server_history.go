@@ -30,8 +30,9 @@ import (
 
 // A pendingSnapshot is a snapshot whose log has been read, but of which nothing is written yet.
 type pendingSnapshot struct {
-	options table.Options     // the properties of the file, including its revision
-	bounds  transfer.Outline  // as they were before the log was read
+	options table.Options    // the properties of the file, including its revision
+	bounds  transfer.Outline // as they were before the log was read
+	deletes unsyncedDeletes
 	history *transfer.Builder // must be closed
 }
 
@@ -69,6 +70,11 @@ func (s *Server) readLog(ctx context.Context, at engine.Rev) (*pendingSnapshot, 
 		return nil, history.Gone(rev, bounds.Base, bounds.Stamp)
 	}
 
+	deletes, err := s.readUnsyncedDeletes(ctx, rev)
+	if err != nil {
+		return nil, err
+	}
+
 	described := s.manifestOf(bounds, rev)
 	options.History = table.History{From: described.HistoryFrom, Stamp: described.HistoryStamp}
 	options.Settings = string(manifest.AppendSettings(nil, described.Settings))
@@ -84,22 +90,23 @@ func (s *Server) readLog(ctx context.Context, at engine.Rev) (*pendingSnapshot, 
 		builder.Close()
 		return nil, err
 	}
-	return &pendingSnapshot{options: options, bounds: bounds, history: builder}, nil
+	return &pendingSnapshot{options: options, bounds: bounds, deletes: deletes, history: builder}, nil
 }
 
 // writeContent is the second phase. It writes the state of the snapshot, and then its history.
 func (s *Server) writeContent(ctx context.Context, snapshot *pendingSnapshot, out *table.Writer) error {
 	// The history needs to see the newest version of every key. A version that had expired belongs
-	// only to the history, and not to the state.
+	// only to the history, and not to the state. So does sync metadata that the state updates.
 	writeVersion := func(version table.Version, isInState bool) error {
-		if err := snapshot.history.AddNewest(version, isInState); err != nil {
+		updated, isChanged := snapshot.deletes.update(version)
+		if err := snapshot.history.AddNewest(version, isInState && !isChanged); err != nil {
 			return err
 		}
 		if !isInState {
 			return nil
 		}
-		version.Origin = s.writerID
-		return out.Add(&version)
+		updated.Origin = s.writerID
+		return out.Add(&updated)
 	}
 	if err := s.eachNewest(ctx, snapshot.options, writeVersion); err != nil {
 		return err

@@ -28,6 +28,9 @@ func (f *fakeStore) Erasures(context.Context) ([]engine.Erasure, error) { return
 
 func (f *fakeStore) Newest(context.Context) (engine.Rev, engine.Stamp, error) { return 1, 100, nil }
 
+// View reads nothing, so the server looks as if it had never been synced.
+func (f *fakeStore) View(context.Context, func(engine.Tx) error) error { return nil }
+
 func (f *fakeStore) Commit(context.Context, engine.Rev) (engine.Commit, error) {
 	return engine.Commit{Rev: 1, Stamp: 100}, nil
 }
