@@ -61,6 +61,7 @@ var scopes = [...]struct {
 	{settingPlace, everywhere},
 	{settingLocation, everywhere},
 	{settingRestored, everywhere},
+	{settingFallback, everywhere},
 	{settingDiscarded, everywhere},
 
 	// These settings are the state of retention and maintenance.

@@ -63,7 +63,13 @@ func ReadUnlocked(ctx context.Context, path string, keys *Keys) Backup {
 // Unlock.
 func Read(path string) Backup { return readBackups([]string{path})[0] }
 
-// readFile is like Read, but does not set isFallback, which is recorded in another file.
+// setInfo sets the metadata that was read from the file.
+func (b *Backup) setInfo(info backup.Info) {
+	b.Info, b.Err = info, nil
+	b.isFallback = b.isFallback || info.Provenance.IsFallback
+}
+
+// readFile is like Read, but misses a fallback snapshot that only the last-run file marks.
 func readFile(path string) Backup {
 	b := Backup{Info: backup.Info{Path: path}, Encoding: EncodingOf(path), Name: savedName(path)}
 	var (
@@ -83,7 +89,7 @@ func readFile(path string) Backup {
 		b.Err = err
 		return b
 	}
-	b.Info = info
+	b.setInfo(info)
 	return b
 }
 
@@ -134,7 +140,7 @@ func (b *Backup) Unlock(ctx context.Context, keys *Keys) {
 	case err != nil:
 		b.Info, b.Err = backup.Info{Path: b.Path}, err
 	default:
-		b.Info, b.Err = info, nil
+		b.setInfo(info)
 	}
 }
 

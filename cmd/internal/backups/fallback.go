@@ -9,7 +9,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
-	"kvsh/engine/ospath"
+	"kvsh/engine/manifest"
 )
 
 // If the history of the database is damaged, a backup job fails, but it still saves the current
@@ -19,9 +19,12 @@ import (
 //   - --keep counts it apart from the regular snapshots, so it never displaces one.
 //   - repair looks past it for a snapshot that has the history.
 //
-// The file is an ordinary snapshot without history. It is marked only by a line in the last-run
-// file, a hidden file beside the snapshots (lastrun.go). For notes-20261121T031700Z.kvs, the line
-// is:
+// The file is an ordinary snapshot without history, with a mark in its settings
+// (manifest.Provenance.IsFallback). An encrypted file repeats the mark in its header, where it can
+// be read without the key.
+//
+// The fallback snapshots of releases before 2.0 are marked only by a line in the last-run file, a
+// hidden file beside the snapshots (lastrun.go). For notes-20261121T031700Z.kvs, the line is:
 //
 //	stopgap 20261121T031700Z
 
@@ -36,7 +39,7 @@ func (db DamagedHistory) Snapshot(ctx context.Context, path string) (backup.Info
 	if err != nil {
 		return backup.Info{}, err
 	}
-	return db.SnapshotAt(ctx, path, newest)
+	return db.SnapshotAt(manifest.WithFallback(ctx), path, newest)
 }
 
 // WriteSnapshot implements DB.
@@ -53,7 +56,7 @@ func (db DamagedHistory) WriteSnapshotFunc(ctx context.Context, at engine.Rev, b
 	if at == engine.Newest {
 		at = newest
 	}
-	return db.DB.WriteSnapshotFunc(ctx, at, begin)
+	return db.DB.WriteSnapshotFunc(manifest.WithFallback(ctx), at, begin)
 }
 
 func (j Job) savesFallback() bool {
@@ -92,13 +95,9 @@ func (r *jobRun) saveFallback(ctx context.Context) error {
 		return diverged
 	}
 
-	// The line in the last-run file comes first, so that a crash never leaves a fallback snapshot
-	// that passes for a regular one.
 	path := r.freeName()
-	r.setFallback(path, true)
 	saved, current, err := r.saveNew(ctx, path)
 	if err != nil {
-		r.setFallback(path, false)
 		return err
 	}
 	r.result = saved
@@ -108,7 +107,6 @@ func (r *jobRun) saveFallback(ctx context.Context) error {
 	current.isFallback = true
 	r.series = slices.Insert(r.series, 0, current)
 	r.prune(path)
-	r.setFallback(path, true) // This second call drops the lines of the pruned files.
 	return diverged
 }
 
@@ -136,8 +134,8 @@ func fallbackLine(path string) string {
 	return fallbackPrefix + saved.Format(strings.TrimPrefix(TimeLayout, "-"))
 }
 
-// fallbacksAmong returns the paths that are marked as fallback snapshots, as a set. It reads each
-// last-run file once.
+// fallbacksAmong returns the paths that a last-run file marks as fallback snapshots, as a set. It
+// reads each last-run file once.
 func fallbacksAmong(paths []string) map[string]bool {
 	fallbacks := make(map[string]bool)
 	linesOf := make(map[string]map[string]bool) // by last-run file
@@ -161,33 +159,11 @@ func fallbacksAmong(paths []string) map[string]bool {
 	return fallbacks
 }
 
-// setFallback records whether the snapshot at path, which need not exist yet, is a fallback
-// snapshot. It also drops the marks of the files that are gone. A failure is only a warning.
-func (r *jobRun) setFallback(path string, isFallback bool) {
-	b := r.dir.withSystemPath(Backup{Info: backup.Info{Path: path}, Name: savedName(path)})
-	before := b.lastRunLines()
-	isFallbackLine := func(line string) bool { return strings.HasPrefix(line, fallbackPrefix) }
-	if !isFallback && !slices.ContainsFunc(before, isFallbackLine) {
-		return
+// readMarked is readFile for one of the paths for which fallbacksAmong has returned marked.
+func readMarked(path string, marked map[string]bool) Backup {
+	b := readFile(path)
+	if marked[path] && !HasHistory(b.Info) {
+		b.isFallback = true
 	}
-
-	paths, err := backupPaths(ospath.Dir(b.Path))
-	if err == nil {
-		// others has the line that would mark each of the other snapshots with this name.
-		others := make(map[string]bool)
-		for _, other := range paths {
-			if savedName(other) == b.Name {
-				others[fallbackLine(other)] = true
-			}
-		}
-		delete(others, fallbackLine(path))
-		lines := slices.DeleteFunc(before, func(line string) bool { return isFallbackLine(line) && !others[line] })
-		if isFallback {
-			lines = append(lines, fallbackLine(path))
-		}
-		err = b.writeLines(lines)
-	}
-	if err != nil {
-		r.notices.warnf("cannot record which snapshots lack the damaged history: %v", r.dir.withUserPathsInText(err))
-	}
+	return b
 }

@@ -67,3 +67,43 @@ func TestFallbackAlwaysComparesSettings(t *testing.T) {
 		}
 	}
 }
+
+// A fallback snapshot is recognized without the last-run file, and without the key.
+func TestFallbackMarksItself(t *testing.T) {
+	to, _ := newKey(t)
+	db, path := openDatabase(t, []byte("v"))
+	for name, to := range map[string]Recipients{"db.kvs": nil, "db.kvs.gz": nil, "db.kvs.age": to} {
+		for source, want := range map[DB]bool{db: false, DamagedHistory{DB: db}: true} {
+			file := t.TempDir() + "/" + name
+			if _, err := Save(t.Context(), source, path, file, to); err != nil {
+				t.Fatal(err)
+			}
+			if b := Read(file); b.Err != nil || b.isFallback != want {
+				t.Errorf("%s of a %T: isFallback = %t, %v, want %t", name, source, b.isFallback, b.Err, want)
+			}
+		}
+	}
+}
+
+// A fallback snapshot of a release before 2.0 has only its line in the last-run file. The job keeps
+// that line, and does not take the file for its result.
+func TestFallbackOfEarlierRelease(t *testing.T) {
+	db, path := openDatabase(t, []byte("v"))
+	job := Job{DB: db, Path: path, Dir: t.TempDir()}
+	first, _, err := job.Run(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := Read(first.Path)
+	if err := old.writeLines(append(old.lastRunLines(), fallbackLine(old.Path))); err != nil {
+		t.Fatal(err)
+	}
+
+	second, _, err := job.Run(t.Context())
+	if err != nil || second.Path == first.Path {
+		t.Fatalf("Run() = %s, %v, want a new file", second.Path, err)
+	}
+	if !Read(first.Path).isFallback || Read(second.Path).isFallback {
+		t.Errorf("want only %s to be a fallback snapshot", first.Path)
+	}
+}

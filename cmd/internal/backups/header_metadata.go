@@ -49,6 +49,11 @@ const provenanceType = "kvsh-provenance-v1"
 //	-> kvsh-history-v1 HISTORY CRC
 const historyType = "kvsh-history-v1"
 
+// A fallback snapshot (fallback.go) has a stanza without arguments instead:
+//
+//	-> kvsh-fallback-v1
+const fallbackType = "kvsh-fallback-v1"
+
 // UnknownKeys is the key count of an encrypted snapshot that has not been decrypted, if no checksum
 // or info file (checksum.go) gives the count.
 const UnknownKeys = -1
@@ -129,6 +134,8 @@ func findMetadata(stanzas []*age.Stanza) (*headerMetadata, error) {
 	if err := m.readHistory(stanzas); err != nil {
 		return nil, err
 	}
+
+	m.Provenance.IsFallback = slices.ContainsFunc(stanzas, func(s *age.Stanza) bool { return s.Type == fallbackType })
 
 	// The files of release 0.3.0 have no provenance stanza.
 	i = slices.IndexFunc(stanzas, func(s *age.Stanza) bool { return s.Type == provenanceType })
@@ -218,6 +225,9 @@ func (m *metadataRecipient) WrapWithLabels(fileKey []byte) (stanzas []*age.Stanz
 	stanzas = append(stanzas, m.metadata.stanza(), m.metadata.provenanceStanza())
 	if HasHistory(m.metadata.Info) {
 		stanzas = append(stanzas, m.metadata.historyStanza())
+	}
+	if m.metadata.Provenance.IsFallback {
+		stanzas = append(stanzas, &age.Stanza{Type: fallbackType})
 	}
 	return stanzas, properties, err
 }
