@@ -1,9 +1,8 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
-	"cmp"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -34,6 +33,16 @@ func mustRunKvsh(t *testing.T, stdin string, args ...string) string {
 		t.Fatalf("kvsh %q: %v: %s", args, err, out)
 	}
 	return out
+}
+
+// mustFail runs kvsh, and checks that it exits with a status and prints a text.
+func mustFail(t *testing.T, status int, text string, args ...string) {
+	t.Helper()
+	out, err := runKvsh("", args...)
+	exited, ok := errors.AsType[*exec.ExitError](err)
+	if !ok || exited.ExitCode() != status || !strings.Contains(out, text) {
+		t.Errorf("kvsh %q: %v: %s; want status %d and %q", args, err, out, status, text)
+	}
 }
 
 // A value that is too large for etcd is named by every sync until it is replaced, and the other keys arrive.
@@ -224,56 +233,6 @@ func TestUnchangedWriteAwaitsReplicas(t *testing.T) {
 	}
 	if rev := replica.Ask("hget", "kvsh:{shop}:head", "rev"); rev != "1" {
 		t.Errorf("the replica is at revision %q, want 1", rev)
-	}
-}
-
-// Each server gets its own password, also from a program that kvsh runs.
-func TestPasswordsOfTwoServers(t *testing.T) {
-	start := func(password string) string {
-		server := redistest.Start(t, "--appendonly", "no")
-		server.Ask("CONFIG", "SET", "requirepass", password)
-		return server.Addr()
-	}
-	own, standby, other := start("first"), start("first"), start("second")
-	t.Setenv("KVSH_DB", "redis://:first@"+own+"/app")
-	for password, host := range map[string]string{"": standby, "first": standby, "second": other} {
-		t.Setenv("KVSH_PASSWORD", password)
-		mustRunKvsh(t, "", "redis://"+host+"/app", "set", "a", "1")
-		script := `kvsh set a 1 && kvsh redis://$1/more set a 1 && kvsh redis://$2/app set b 2 && printf "<%s>" "$KVSH_PASSWORD"`
-		out := mustRunKvsh(t, "", "lock", "job", "--", "sh", "-c", script, "sh", own, host)
-		if want := "<" + cmp.Or(password, "first") + ">"; !strings.HasSuffix(out, want) {
-			t.Errorf("with KVSH_PASSWORD=%s, the program prints %q, want %s", password, out, want)
-		}
-	}
-}
-
-// Clients of serve log in with the password in KVSH_DB, and a child program can set another password.
-func TestPasswordInURLWins(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
-	server.Ask("ACL", "SETUSER", "admin", "on", ">third", "~*", "&*", "+@all")
-	server.Ask("CONFIG", "SET", "requirepass", "first")
-	t.Setenv("KVSH_DB", "redis://:first@"+server.Addr()+"/app")
-	t.Setenv("KVSH_PASSWORD", "second")
-	mustRunKvsh(t, "", "lock", "job", "--", "env", "KVSH_PASSWORD=third", "kvsh", "redis://admin@"+server.Addr()+"/app", "set", "a", "1")
-
-	serve := exec.CommandContext(t.Context(), "kvsh", "serve", "--listen", "127.0.0.1:0")
-	said, err := serve.StderrPipe()
-	if err := cmp.Or(err, serve.Start()); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = serve.Wait() })
-	address, isReady := "", false
-	for lines := bufio.NewScanner(said); !isReady && lines.Scan(); {
-		address, isReady = strings.CutPrefix(lines.Text(), "ready: redis-cli ")
-	}
-	if !isReady {
-		t.Fatalf("serve ends with %q", address)
-	}
-	for password, want := range map[string]bool{"first": true, "second": false} {
-		out, _ := exec.Command("redis-cli", append(strings.Fields(address), "-a", password, "get", "a")...).Output()
-		if isLoggedIn := string(out) == "1\n"; isLoggedIn != want {
-			t.Errorf("with the password %s, a client gets %q", password, out)
-		}
 	}
 }
 

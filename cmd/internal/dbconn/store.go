@@ -40,6 +40,9 @@ type OpenKey struct {
 	Author     string           // recorded in each commit
 	Table      datafile.Options // how to read a data file, such as a CSV file, as a database
 	Archive    Archive          // applies if this is the first write to a directory
+
+	// ReadsCutOffReplica turns off remote.ErrCutOff, so the store may return old data.
+	ReadsCutOffReplica bool
 }
 
 // An Access says whether a command reads or writes.
@@ -83,10 +86,6 @@ func OpenStore(key OpenKey, want Access, notify func(engine.Notice)) (Store, err
 // slow down every start. Only the companion program kvsh-remote sets it. If missing is not nil, it
 // is the error returned for reading a database that does not exist.
 var OpenURL func(key OpenKey, missing error, notify func(engine.Notice)) (engine.Store, error)
-
-// URLPassword is the password from the URL in KVSH_DB, if KVSH_PASSWORD is set to a different one.
-// Only kvsh-remote sets it.
-var URLPassword string
 
 // remoteProgram is the program that sets OpenURL.
 const remoteProgram = "kvsh-remote"

@@ -6,6 +6,7 @@ package remote
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"time"
 
@@ -13,6 +14,9 @@ import (
 	"kvsh/cmd/internal/locks"
 	"kvsh/engine"
 )
+
+// ErrCutOff means that the server is a replica that has lost its master, and so may have old data.
+var ErrCutOff = errors.New("the replica has lost its master")
 
 // A Store is a database on a server.
 type Store interface {
@@ -26,6 +30,8 @@ type Store interface {
 	UpdateConcurrently(ctx context.Context, fn func(engine.Tx) error) error
 	// LoadComputed is a bulk load of writes that depend on the database.
 	LoadComputed(ctx context.Context, compute func(engine.Tx) iter.Seq2[engine.Write, error]) (engine.LoadResult, error)
+	// CheckCreate returns an error if the database does not exist, and must not be created.
+	CheckCreate(ctx context.Context) error
 	// HasForeignKey reports whether another program keeps a key of this name on the server.
 	HasForeignKey(ctx context.Context, key string) (bool, error)
 
@@ -40,6 +46,15 @@ type Store interface {
 	EachValue(ctx context.Context, family string, keys []string, f func(value []byte)) (int64, error)
 	Forget(ctx context.Context, family string, keys []string) error
 	ForgetEarlier(ctx context.Context, family string, keys []string) error
+}
+
+// CheckCreate calls the CheckCreate of a Store, and accepts any other store. It is for a dry run
+// that never writes to the database that it would create.
+func CheckCreate(ctx context.Context, store engine.Store) error {
+	if server, ok := store.(Store); ok {
+		return server.CheckCreate(ctx)
+	}
+	return nil
 }
 
 // An OpenTx is what Begin of a Store returns.

@@ -56,7 +56,7 @@ func (b *backend) Wait(ctx context.Context, after engine.Rev) error {
 }
 
 // Rewrite implements store.Backend. It replaces log entries, each in its own transaction. It skips
-// an entry that has been trimmed, or that another client changes at the same moment.
+// an entry that has been trimmed, or that another client has rewritten since the caller read it.
 func (b *backend) Rewrite(ctx context.Context, records []store.Record) error {
 	for _, record := range records {
 		key := b.logKey(record.Rev)
@@ -65,6 +65,13 @@ func (b *backend) Rewrite(ctx context.Context, records []store.Record) error {
 			return err
 		}
 		if stored.isEmpty() {
+			continue
+		}
+		current, err := b.parseRecord(stored.first())
+		if err != nil {
+			return err
+		}
+		if current.StoredChanges != record.StoredChanges {
 			continue
 		}
 
@@ -116,6 +123,7 @@ func (b *backend) parseRecord(p pair) (r store.Record, err error) {
 	r.Stamp = engine.Stamp(store.Number(stamp))
 	r.Author = text[:authorEnd]
 	r.Message = text[authorEnd:messageEnd]
-	r.Changes, err = store.DecodeChanges(r.Rev, text[messageEnd:])
+	r.StoredChanges = text[messageEnd:]
+	r.Changes, err = store.DecodeChanges(r.Rev, r.StoredChanges)
 	return r, err
 }

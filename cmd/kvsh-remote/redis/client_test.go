@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/cmd/kvsh-remote/store"
 	"kvsh/cmd/kvsh-remote/storetest"
@@ -93,6 +94,9 @@ func TestEviction(t *testing.T) {
 	t.Parallel()
 	for policy, warns := range map[string]bool{"volatile-lru": false, "allkeys-lru": true} {
 		server := redistest.Start(t, "--maxmemory", "100mb", "--maxmemory-policy", policy)
+		if err := engine.Set(t.Context(), open(t, server, "app?eviction=allow", store.Options{}), "a", nil); err != nil {
+			t.Fatal(err)
+		}
 		var told []string
 		b, err := Open("redis://"+server.Addr()+"/app", store.Connection{Notice: func(n engine.Notice) { told = append(told, n.Text) }})
 		if err != nil {
@@ -200,18 +204,17 @@ func TestLockWithoutMemory(t *testing.T) {
 	}
 }
 
-// A replica that cannot reach its master answers as if there were no data. So the program says that it is one.
+// A replica that has never reached its master would answer as if there were no data.
 func TestLonelyReplica(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, "--replicaof", "127.0.0.1", fmt.Sprint(storetest.RefusingPort(t)))
-	told := ""
-	b, err := Open("redis://"+server.Addr()+"/app", store.Connection{Notice: func(n engine.Notice) { told += n.Text }})
+	b, err := Open("redis://"+server.Addr()+"/app", store.Connection{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	if _, err := b.Head(t.Context()); err != nil || !strings.Contains(told, "replica without a connection") {
-		t.Errorf("Head() = %v, and it says %q", err, told)
+	if _, err := b.Head(t.Context()); !errors.Is(err, remote.ErrCutOff) {
+		t.Errorf("Head() = %v, want %v", err, remote.ErrCutOff)
 	}
 }
 

@@ -53,3 +53,28 @@ func TestRoleOfTheServer(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckInfo(t *testing.T) {
+	const cutOff = "role:slave master_link_status:down "
+	for _, c := range []struct {
+		fields     string
+		rescues    bool
+		want       error
+		wantPolicy string
+	}{
+		{fields: "role:master"},
+		{fields: "role:slave master_link_status:up"},
+		{fields: cutOff + "cluster_enabled:0", want: errCutOff},
+		{fields: cutOff + "cluster_enabled:0", rescues: true},
+		{fields: cutOff + "cluster_enabled:1"},
+		{fields: "maxmemory:0 maxmemory_policy:allkeys-lru"},
+		{fields: "maxmemory:100 maxmemory_policy:volatile-lru"},
+		{fields: "maxmemory:100 maxmemory_policy:allkeys-lfu", wantPolicy: "allkeys-lfu"},
+	} {
+		cl := &client{Connection: store.Connection{ReadsCutOffReplica: c.rescues}}
+		err := cl.checkInfo(strings.ReplaceAll(c.fields, " ", "\r\n"), nil)
+		if err != c.want || cl.server.evictingPolicy != c.wantPolicy {
+			t.Errorf("%+v: checkInfo() = %v, and the policy is %q", c, err, cl.server.evictingPolicy)
+		}
+	}
+}

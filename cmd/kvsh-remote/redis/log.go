@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"crypto/sha1"
 	"fmt"
 	"strings"
 	"time"
@@ -70,7 +71,7 @@ func (b *backend) Log(ctx context.Context, from, to engine.Rev, changes bool) ([
 
 // parseRecord decodes the first length names and values of an entry of the log.
 func parseRecord(entry any, length int) (r store.Record, err error) {
-	var entryID, changes string
+	var entryID string
 
 	// Each nil skips the name of a field.
 	fields := items{
@@ -78,7 +79,7 @@ func parseRecord(entry any, length int) (r store.Record, err error) {
 		nil, &r.Stamp,
 		nil, &r.Author,
 		nil, &r.Message,
-		nil, &changes,
+		nil, &r.StoredChanges,
 	}
 	if err := decode(entry, items{&entryID, fields[:length]}); err != nil {
 		return r, err
@@ -87,7 +88,7 @@ func parseRecord(entry any, length int) (r store.Record, err error) {
 	// The entry of revision N has the ID N-0.
 	rev, _, _ := strings.Cut(entryID, "-")
 	r.Rev = engine.Rev(store.Number(rev))
-	r.Changes, err = store.DecodeChanges(r.Rev, changes)
+	r.Changes, err = store.DecodeChanges(r.Rev, r.StoredChanges)
 	return r, err
 }
 
@@ -123,7 +124,8 @@ func (b *backend) Trim(ctx context.Context, first engine.Rev, expired, now time.
 func (b *backend) Rewrite(ctx context.Context, records []store.Record) error {
 	var args []any
 	for _, r := range records {
-		args = append(args, fmt.Sprintf("%d-0", r.Rev), store.EncodeChanges(r.Changes))
+		storedHash := fmt.Sprintf("%x", sha1.Sum([]byte(r.StoredChanges)))
+		args = append(args, fmt.Sprintf("%d-0", r.Rev), storedHash, store.EncodeChanges(r.Changes))
 	}
 	_, err := b.do(ctx, script("rewrite", []string{b.keys[logKey], b.keys[logKey] + ":new"}, args...)...)
 	return err

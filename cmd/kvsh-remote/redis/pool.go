@@ -52,9 +52,8 @@ func (c *client) takeIdle() *conn {
 	cn := c.idle[len(c.idle)-1]
 	c.idle = c.idle[:len(c.idle)-1]
 
-	// The server may have become a replica, so ask for its role again with the next command.
 	if time.Since(cn.greeted) > roleCheckInterval {
-		cn.greetings = []greeting{c.roleCheck()}
+		cn.greetings = c.greetAgain()
 	}
 	return cn
 }

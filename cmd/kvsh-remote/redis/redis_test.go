@@ -235,7 +235,7 @@ func TestRefusals(t *testing.T) {
 		{"--requirepass secret", "secret", "", nil},
 		{"", "secret", "", nil}, // a password that is no longer needed
 		{"--maxmemory 1", "", "is out of memory", engine.ErrUnavailable},
-		{fmt.Sprint("--replicaof 127.0.0.1 ", storetest.RefusingPort(t)), "", "is a replica, which is read-only", engine.ErrReadOnly},
+		{fmt.Sprint("--replicaof 127.0.0.1 ", storetest.RefusingPort(t)), "", "is a replica that has lost its master, so its data may be old", engine.ErrUnavailable},
 		{"--min-replicas-to-write 1", "", "has too few replicas to accept writes", engine.ErrUnavailable},
 	} {
 		server := redistest.Start(t, strings.Fields(c.options)...)
@@ -250,6 +250,15 @@ func TestRefusals(t *testing.T) {
 		}
 		db.Close()
 		server.Kill()
+	}
+}
+
+func TestWriteToReplica(t *testing.T) {
+	t.Parallel()
+	_, replica := redistest.StartPair(t)
+	err := engine.Set(t.Context(), connect(t, "redis://"+replica.Addr()+"/app", store.Connection{Wait: time.Minute}), "a", nil)
+	if want := "is a replica, which is read-only"; !errors.Is(err, engine.ErrReadOnly) || !strings.Contains(err.Error(), want) {
+		t.Errorf("Set() = %v, want %q", err, want)
 	}
 }
 

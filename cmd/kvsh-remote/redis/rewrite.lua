@@ -1,8 +1,15 @@
--- Replaces the changes of some transactions in the log KEYS[1]. ARGV has pairs of a stream ID and the new changes.
+-- Replaces the changes of some transactions in the log KEYS[1]. ARGV has, for each: its stream ID, the SHA-1 of
+-- the changes that the client has read, and the new changes. If any transaction has other changes by now, nothing is replaced.
+--
 -- An entry of a stream cannot be edited, and XDEL leaves its bytes in memory. So the log is copied to KEYS[2] and renamed.
 local log, copy = unpack(KEYS)
 local changes = {}
-for i = 1, #ARGV, 2 do changes[ARGV[i]] = ARGV[i + 1] end
+for i = 1, #ARGV, 3 do
+  local id, readHash, new = ARGV[i], ARGV[i + 1], ARGV[i + 2]
+  local entry = redis.call('XRANGE', log, id, id)[1]
+  if entry and server.sha1hex(entry[2][10]) ~= readHash then return 0 end
+  changes[id] = new
+end
 permit('RENAME')
 redis.call('DEL', copy)
 local entries = redis.call('XRANGE', log, '-', '+', 'COUNT', 100)

@@ -77,8 +77,9 @@ func (s *Store) forget(ctx context.Context, family string, keys []string, keepCu
 		return isValue && e.Rev <= deletedAt && belongsToKeys(e.Key) && !kept[keyAtRev{e.Key, e.Rev}]
 	}
 
-	// A concurrent Forget of other keys may rewrite a record that it has read earlier, and so bring
-	// back a value that this call has erased. So repeat until the log has no such value.
+	// Rewrite skips a record that a concurrent Forget has changed since it was read. So repeat until
+	// the log has no such value. Unlike a lock, this makes nobody wait for a process that was
+	// killed, and stays safe if a process is paused for longer than a lease.
 	for {
 		foundAny, err := s.eraseFromLog(ctx, mustErase)
 		if err != nil || !foundAny {

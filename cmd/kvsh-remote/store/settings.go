@@ -34,5 +34,8 @@ func (s *Store) SetSetting(ctx context.Context, name, value string) error {
 	if s.options.ReadOnly {
 		return engine.ErrReadOnly
 	}
+	if err := s.CheckCreate(ctx); err != nil {
+		return err
+	}
 	return s.backend.SetSetting(ctx, name, stored)
 }

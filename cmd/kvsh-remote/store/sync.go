@@ -30,6 +30,9 @@ func (s *Store) ID(ctx context.Context) (uint64, error) {
 	}
 	defer s.activeCalls.Done()
 
+	if err := s.CheckCreate(ctx); err != nil {
+		return 0, err
+	}
 	isDryRun := s.placeholderID != 0
 	if isDryRun {
 		// Unlike Backend.ID, this stores no ID if the database has none.

@@ -25,6 +25,9 @@ func (t *tx) write(key string, e engine.Entry) error {
 	if t.readOnly {
 		return engine.ErrReadOnly
 	}
+	if err := t.checkFirstWrite(); err != nil {
+		return err
+	}
 
 	e.Key = internalKey(t.family, key)
 	size := t.writeBytes + len(e.Key) + e.Size + writeCost
@@ -41,6 +44,16 @@ func (t *tx) write(key string, e engine.Entry) error {
 
 	t.writeBytes, t.writes[e.Key] = size, e
 	return nil
+}
+
+// checkFirstWrite returns an error if the write that the transaction is about to buffer would
+// create a database on an unfit server. The check cannot wait for the commit, which a dry run never
+// reaches.
+func (t *tx) checkFirstWrite() error {
+	if t.rev != emptyRev || len(t.writes) > 0 {
+		return nil
+	}
+	return t.store.CheckCreate(t.ctx)
 }
 
 func (t *tx) Set(key string, value []byte) error { return t.set(key, value, time.Time{}) }
