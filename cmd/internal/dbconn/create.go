@@ -64,6 +64,9 @@ func (c *Conn) acceptExisting(ctx context.Context, key OpenKey) error {
 		return engine.ErrReadOnly
 	}
 
+	if err := remote.CheckCreate(ctx, store); err != nil {
+		return err
+	}
 	rev, err := engine.NewestRev(ctx, store)
 	if err != nil {
 		return err
@@ -117,7 +120,7 @@ func (c *Conn) createNew(ctx context.Context) error {
 	})
 }
 
-// checkCreatable is the dry run of createNew. It accepts any URL without asking the server.
+// checkCreatable is the dry run of createNew. For a URL, acceptExisting has asked the server.
 func checkCreatable(path string) error {
 	if dbpath.IsURL(path) {
 		return nil
