@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The backup of half a replica displaces the whole one only after the replica has taken a write.
+// The backup of half a replica does not displace the whole one, even after a failover to that half.
 func TestBackupOfUnfinishedReplica(t *testing.T) {
 	f := enterBackupFolder(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -18,7 +18,7 @@ func TestBackupOfUnfinishedReplica(t *testing.T) {
 			t.Helper()
 			time.Sleep(72 * time.Hour)
 			_, errs := f.run("r.kv", "snapshot", "save", "--keep", "1", "backups")
-			if files, _ := filepath.Glob("backups/*.kvs"); len(files) != wantFiles || strings.Contains(errs, "waits two days") {
+			if files, _ := filepath.Glob("backups/*.kvs"); len(files) != wantFiles || strings.Contains(errs, "--keep waits") {
 				t.Fatalf("save says %q and leaves %q, want %d files", errs, files, wantFiles)
 			}
 		}
@@ -38,7 +38,7 @@ func TestBackupOfUnfinishedReplica(t *testing.T) {
 		}
 
 		f.run("r.kv", "-y", "-c", "config replica off; incr orders")
-		saveLater(1)
+		saveLater(2)
 		if _, errs := f.run("-q", "new.kv", "restore", "backups"); errs != "" {
 			t.Errorf("restore after a failover says %q, want nothing", errs)
 		}

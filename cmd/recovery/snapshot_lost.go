@@ -21,6 +21,8 @@ import (
 //   - The database is missing. Opening it fails, and withHintIfLost adds how to restore it.
 //   - The command init, perhaps in a startup script, has created an empty database in its place.
 //     Saving this stand-in would succeed, so checkIsNoStandIn refuses.
+//
+// A stand-in that has data must be saved too. The backups.Job does that, and fails afterward.
 
 // withHintIfLost suggests a restore if err says that the database is missing, although dir has backups of it.
 func withHintIfLost(s *session.Session, err error, dir string) error {

@@ -31,6 +31,7 @@ const (
 	noneIntact             // file is damaged, and no candidate is intact
 	tooEarly               // file has the earliest intact state; other, if any, is damaged and may be earlier
 	datedInFuture          // --latest would take file
+	savedByStandIn         // --latest would take file; other is the last snapshot of the lost database
 	mayBeUnreadable        // file may be the newest, but is encrypted or cannot be opened
 	mayBeDamaged           // file is damaged, and may be newer than other
 

@@ -70,6 +70,8 @@ func TestChoose(t *testing.T) {
 	}
 	putBack := saves(app, 1, 3, 4)
 	putBack[2].Rev = 2
+	large := app
+	large.Keys = 300
 	savedLate := saves(app, 2)
 	savedLate[0].Created = dateOf(4)
 
@@ -139,6 +141,9 @@ func TestChoose(t *testing.T) {
 		},
 		"lost the database, and a script created an empty one": {
 			files: join(saves(app, 1, 2), saves(recreated, 3)), db: recreated, want: problems(separateSeries, 3, 2),
+		},
+		"lost the database, and says --latest after a script created an empty one": {
+			files: join(saves(large, 1, 2), saves(recreated, 3)), request: latest, want: problems(savedByStandIn, 3, 2),
 		},
 		"put back an older copy of the directory": {
 			files: putBack, db: app, want: problems(diverged, 3, 4),

@@ -31,6 +31,10 @@ type Database struct {
 	// lossMarks identify the repairs in which the database has lost data.
 	lossMarks []manifest.LossMark
 
+	// forked lists the snapshots with writes that the database has lost without a restore. Only a
+	// backup run sets it; see findForked.
+	forked Series
+
 	// man is the manifest of a directory, or nil if there is none to read.
 	man *manifest.Manifest
 
@@ -206,10 +210,10 @@ func (d Database) LostPredecessorIn(dir string) (Backup, bool) {
 	return d.lostPredecessor(all, d.SeriesIn(all))
 }
 
-// lostPredecessor returns the newest backup of a database that d seems to have replaced by
-// accident. Such a backup is from this path, but has another database ID. That happens when a
-// database is lost, and the next write creates an empty one in its place. own is the result of
-// SeriesIn.
+// lostPredecessor returns the newest backup of a database that d may have replaced by accident.
+// Such a backup is from this path, but has another database ID. That happens when a database is
+// lost, and the next write creates an empty one in its place. own is the result of SeriesIn. This
+// test does not weigh the evidence as succession.go does, so it also works before the first save.
 func (d Database) lostPredecessor(all []Backup, own Series) (Backup, bool) {
 	current := d.Backup
 	if !d.isIdentified() && own != nil {
@@ -217,8 +221,7 @@ func (d Database) lostPredecessor(all []Backup, own Series) (Backup, bool) {
 	}
 
 	// A database that somebody has restored is there on purpose.
-	wasRestored := current.Provenance.Restored != manifest.Restore{}
-	if wasRestored {
+	if current.wasRestored() {
 		return Backup{}, false
 	}
 
@@ -226,13 +229,33 @@ func (d Database) lostPredecessor(all []Backup, own Series) (Backup, bool) {
 		if b.DatabaseID() == current.DatabaseID() || !d.hasPathOf(b) {
 			continue
 		}
-		// A database on another host counts only if it stopped saving before this one was created.
-		// The extra second allows for Created, which a manifest truncates to whole seconds.
-		if d.isAtLocationOf(b) || b.LastRun().Before(current.Created.Add(time.Second)) {
+		if d.isAtLocationOf(b) || current.hasTakenPlaceOf(&b, b.LastRun()) {
 			return b, true
 		}
 	}
 	return Backup{}, false
+}
+
+// EncryptedBackupIn returns the last snapshot of the database in dir, if the snapshots there are
+// meant to be encrypted. That is so if the last two are encrypted, or the only one. A single
+// encrypted snapshot among plain ones may have been saved by hand, and must not stop a job.
+func (d Database) EncryptedBackupIn(dir string) (Backup, bool) {
+	all, _ := listRecent(dir) // A missing or unreadable directory has no backups.
+	saved := latestSavedFirst(d.SeriesIn(all))
+	if len(saved) == 0 {
+		// The database is new here, as after a loss or a restore on another host.
+		saved = filter(latestSavedFirst(all), func(b Backup) bool { return d.hasDatabaseID(b) || d.isAtLocationOf(b) })
+	}
+
+	// The files that a job has named say more than the files that the user has named. Of the
+	// latter, it takes two to show a habit.
+	if autoNamed := filter(saved, func(b Backup) bool { return b.Name != "" }); len(autoNamed) > 0 {
+		saved = autoNamed
+	} else if len(saved) < 2 {
+		return Backup{}, false
+	}
+	lastTwo := saved[:min(len(saved), 2)]
+	return saved[0], !slices.ContainsFunc(lastTwo, func(b Backup) bool { return b.Recipients == "" })
 }
 
 // An Origin says how a snapshot relates to a database.

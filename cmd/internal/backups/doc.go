@@ -29,8 +29,11 @@
 //     database, leads to a new instance. Two instances are concurrent if they were in use at the
 //     same time, as in two containers with one host name.
 //   - A series is the successive backups of one database: usually, all that one cron job has saved.
-//   - A run is one execution of "snapshot save DIR". If nothing has changed, it saves nothing, and
-//     records its time in the last-run file (lastrun.go).
+//   - A run is one execution of "snapshot save DIR". If nothing has changed, it normally saves
+//     nothing, and records its time in the last-run file (lastrun.go).
+//   - A repeat is a second file with an unchanged state. A job without --keep saves one each day,
+//     in place of the previous repeat (repeat.go).
+//   - A stand-in is a new database that has taken the place of a lost one (succession.go).
 //   - A fallback snapshot is what a run saves if the history of the database is damaged
 //     (fallback.go). All other snapshots are regular.
 //   - A snapshot is locked if it is encrypted, and the private key is not available.
@@ -53,9 +56,11 @@
 //	situation                       --keep                                       restore DIR
 //	moved, same disk                prunes old files after a month, except one   the newest; asks at the old path
 //	moved, new disk and path        leaves the old files                         the newest; asks at the old path
-//	restored, same host and path    continues; waits two days unless --replace   the newest
+//	restored, same host and path    continues; waits 2-30 days unless --replace  the newest
+//	lost, and created anew          leaves the old files; a stand-in fails       asks; --latest stops at a stand-in
 //	restored elsewhere              leaves the old files                         the newest; may ask at the old path
 //	replica, recreated              spares the files that are ahead of it        the newest; warns of those files
+//	replica, promoted               counts the files with lost writes apart      the newest
 //	cloned                          each prunes its own                          each its own; asks on a third host
 //	container with a fixed name     continues                                    the newest; asks after any overlap
 //	container with a changing name  without a volume, warns that files pile up   the newest
@@ -66,12 +71,13 @@
 // staging copy, and a laptop on its first trip looks like a clone. So a rule that spares one user a
 // question restores the wrong data for another. Do not remove a rule either, because nearly each
 // one keeps some user's file or prevents a wrong restore. A user who knows that the directory
-// serves one deployment says so with --latest, which infers nothing.
+// serves one deployment says so with --latest, which does not look at the series.
 //
 // # How --keep prunes
 //
 //   - keep.go applies the retention rules, which look only at dates.
-//   - prune.go exempts some snapshots from them, such as those that may belong to another copy.
+//   - prune.go exempts some snapshots from them, such as those that may belong to another copy,
+//     or have writes that the database has lost.
 //   - history.go spares the last snapshot with a part of the history.
 //
 // # How restore chooses

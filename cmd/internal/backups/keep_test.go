@@ -54,6 +54,8 @@ func TestKeepRules(t *testing.T) {
 		{"2y", days(700), []int{0, 326}},               // 22 Nov 2026, 31 Dec 2025
 		{"2d,2w,2m", days(60), []int{0, 1, 7, 22}},     // rules add up
 		{"7d", []int{0, 100, 200}, []int{0, 100, 200}}, // days without a backup do not count
+		{"2y", days(5), []int{0, 4}},                   // the oldest stays while a rule has room
+		{"2d,2w", days(5), []int{0, 1, 4}},
 		{"1d", []int{5, 6}, []int{5}},
 		{"1y", nil, nil},
 	} {

@@ -1,12 +1,18 @@
 package backups
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
 	"math"
 	"slices"
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
+	"kvsh/engine/table"
 )
 
 // This file decides which snapshots "snapshot save DIR --keep" deletes. It looks only at the Series
@@ -14,8 +20,9 @@ import (
 // (KeepRules) go by date alone, so three precautions protect the files that may be irreplaceable:
 //
 //  1. A pruneGuard exempts files from the rules, for example if they may belong to another copy.
-//  2. Snapshots with changes that a restore has discarded are counted separately.
-//  3. A snapshot stays if it is needed to recognize those snapshots in the next run.
+//  2. Snapshots with changes that a restore has discarded are counted separately, and so are the
+//     snapshots with writes that were lost otherwise, as in a failover.
+//  3. A snapshot stays if it is needed to recognize the discarded snapshots in the next run.
 //
 // States are compared by their Stamp, which is the timestamp of their last commit.
 
@@ -25,13 +32,9 @@ const day = 24 * time.Hour
 // is still in use, which would show at its next backup run. So they are pruned only after that
 // directory or path has had no run for this long.
 const (
-	waitForDirectory = 2 * day  // another directory at this path, as before a restore
+	waitForDirectory = 2 * day  // another directory at this path, at least; see hasStopped
 	waitForPath      = 30 * day // this directory at another path, as before a move
 )
-
-// waitAfterLoss is how long the user has to notice what a repair has lost, and to copy it back from
-// a snapshot.
-const waitAfterLoss = 30 * day
 
 // snapshotsToPrune returns the snapshots that --keep deletes from own, which is the series of d.
 func (d Database) snapshotsToPrune(own Series, rules KeepRules) []Backup {
@@ -40,13 +43,15 @@ func (d Database) snapshotsToPrune(own Series, rules KeepRules) []Backup {
 	}
 	guard := d.newPruneGuard(own)
 
-	// The restore may have been a mistake. So the snapshots of the restored database must never
-	// displace the only file with the discarded changes.
+	// A restore may have been a mistake, and a failover may have lost writes. So the later snapshots
+	// must never displace the only file with those changes.
 	discarded := d.discardedByRestore(own)
-	continued := filter(own, func(b Backup) bool { return !discarded.has(&b) })
+	forked := filter(own, func(b Backup) bool { return d.forked.has(&b) && !discarded.has(&b) })
+	continued := filter(own, func(b Backup) bool { return !discarded.has(&b) && !forked.has(&b) })
 	toPrune := slices.Concat(
 		rules.notKept(filter(continued, guard.mayPrune)),
 		rules.notKept(filter(discarded, guard.mayPrune)),
+		rules.notKept(filter(forked, guard.mayPrune)),
 	)
 	return d.spareRestoreEvidence(own, discarded, toPrune)
 }
@@ -61,6 +66,8 @@ type pruneGuard struct {
 	// a directory is an instance without its host and path.
 	lastRunOfDirectory map[instance]time.Time
 	lastRunAtPath      map[uint64]time.Time
+
+	firstSaves firstSaves
 
 	// newestAtPath has the file with the newest snapshot from each path.
 	newestAtPath map[uint64]string
@@ -77,6 +84,7 @@ func (d Database) newPruneGuard(own Series) pruneGuard {
 		otherHosts:         make(map[uint64]bool),
 		lastRunOfDirectory: lastRuns(own, directoryOf),
 		lastRunAtPath:      lastRuns(own, pathHashOf),
+		firstSaves:         firstSavesOf(own),
 		newestAtPath:       make(map[uint64]string),
 	}
 	// Go from the oldest snapshot to the newest, so that the newest of each path is the one left in
@@ -96,7 +104,7 @@ func (g pruneGuard) mayPrune(b Backup) bool {
 	switch {
 	case g.db.isManagedByUser(b), g.mayBeFromClone(b):
 		return false
-	case g.db.recentlyLostStateOf(b):
+	case g.db.repairHasLostStateOf(b):
 		return false
 	case g.db.isBehind(b):
 		// The database is an incomplete replica, so b has data that it still lacks.
@@ -109,7 +117,7 @@ func (g pruneGuard) mayPrune(b Backup) bool {
 	case isSameDirectory && isSamePath:
 		return true
 	case isSamePath:
-		return isInactive(g.lastRunOfDirectory[directoryOf(&b)], waitForDirectory)
+		return g.hasStopped(directoryOf(&b))
 	case isSameDirectory:
 		// The last snapshot from before a move stays for good.
 		path := pathHashOf(&b)
@@ -117,6 +125,16 @@ func (g pruneGuard) mayPrune(b Backup) bool {
 	}
 	// Both the directory and the path differ, so b may belong to another database.
 	return false
+}
+
+// hasStopped reports whether an earlier directory at the path of the database seems to be out of
+// use. It may instead be the original, on a machine with the same host name, and the database its
+// test copy. The longer it had been saving, the longer a pause may be, and the more its files are
+// worth. A directory that lasted for one run, as in a container, gets only the shortest wait.
+func (g pruneGuard) hasStopped(directory instance) bool {
+	lastRun := g.lastRunOfDirectory[directory]
+	timeInUse := lastRun.Sub(g.firstSaves[directory.String()].time)
+	return isInactive(lastRun, min(max(timeInUse, waitForDirectory), waitForPath))
 }
 
 // mayBeFromClone reports whether b may come from a clone of the virtual machine, which has the same
@@ -134,23 +152,65 @@ func (d Database) isManagedByUser(b Backup) bool { return b.Name != d.Name || b.
 // kvsh encrypts record their recipients.
 func (b *Backup) isEncodedByUser() bool { return b.Encoding != Plain && b.Recipients == "" }
 
-// recentlyLostStateOf reports whether b has a state that a repair could not recover, and
-// waitAfterLoss has not passed yet.
-func (d Database) recentlyLostStateOf(b Backup) bool {
+// repairHasLostStateOf reports whether b has a state that a repair could not recover.
+func (d Database) repairHasLostStateOf(b Backup) bool {
 	// A repair records the lost revisions twice: as a gap in the history, and as a loss mark. A
 	// later restore or repair may drop the gap along with the history, but it keeps the loss mark.
-	isInGap := slices.ContainsFunc(d.gaps, func(gap engine.Gap) bool {
-		// An Inexact gap may lack changes to the data. Any other gap lacks only the details of its
-		// commits: when, by whom and why they were made.
-		return gap.Inexact && gap.Has(b.Rev)
-	})
-	isMarked := slices.ContainsFunc(d.lossMarks, func(mark manifest.LossMark) bool {
-		return mark.First <= b.Rev && b.Rev <= mark.Last
-	})
+	marks := filter(d.lossMarks, func(mark manifest.LossMark) bool { return mark.First <= b.Rev && b.Rev <= mark.Last })
+	if len(marks) > 0 {
+		// A snapshot that has the marks was saved after the repair, and so lacks the data too.
+		saved := b.readLossMarks(context.Background())
+		return slices.ContainsFunc(marks, func(mark manifest.LossMark) bool { return !slices.Contains(saved, mark) })
+	}
 
-	// A repair gives the database a new identity, so d.Created is no earlier than the last repair.
-	isRecent := time.Since(d.Created) < waitAfterLoss
-	return (isInGap || isMarked) && isRecent
+	// An Inexact gap may lack changes to the data. Any other gap lacks only the details of its
+	// commits: when, by whom and why they were made.
+	return slices.ContainsFunc(d.gaps, func(gap engine.Gap) bool { return gap.Inexact && gap.Has(b.Rev) })
+}
+
+// readLossMarks returns the loss marks in a snapshot, or nil if it is damaged or encrypted.
+func (b *Backup) readLossMarks(ctx context.Context) (marks []manifest.LossMark) {
+	_ = withContent(ctx, b.Path, nil, func(content *io.SectionReader) error {
+		t, err := table.OpenReader(content, b.Path)
+		if err != nil {
+			return err
+		}
+		defer t.Release()
+		marks = backup.ManifestOf(&t.Info).LossMarks()
+		return nil
+	})
+	return marks
+}
+
+// findForked returns the snapshots in own with writes that the database has lost, although no
+// restore has discarded them. That happens if a lagging replica is promoted, or if a repair has to
+// drop the end of the log:
+//
+//	the lost database   1  2  3  4         its snapshots of 3 and 4 are forked
+//	the replica         1  2  3' 4' 5'
+//
+// The log shows the fork only until its history expires, so a run records the result in the
+// last-run file. d must have its log.
+func (d Database) findForked(own Series) Series {
+	return filter(own, func(b Backup) bool {
+		err := d.follows(&b)
+		if err == nil {
+			return false
+		}
+
+		// A restore may count the revisions anew, and a replica that is behind may still catch up.
+		isComparable := sameRestore(&d.Backup, &b) && !d.isBehind(b)
+		isContradicted := errors.Is(err, backup.ErrOtherHistory) || errors.Is(err, engine.ErrNotYet)
+		return (isComparable && isContradicted) || b.isRecordedAsForked()
+	})
+}
+
+func (b *Backup) isRecordedAsForked() bool { return slices.Contains(b.lastRunLines(), b.forkedLine()) }
+
+const forkedPrefix = "forked "
+
+func (b *Backup) forkedLine() string {
+	return fmt.Sprintf("%s%s %d %d", forkedPrefix, b.Source, b.Rev, uint64(b.Stamp))
 }
 
 // discardedByRestore returns the snapshots in own with changes that a restore has discarded. Here,

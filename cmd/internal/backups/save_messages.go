@@ -31,8 +31,14 @@ func (r *jobRun) summarize(outcome string, before inventory) {
 		summary += fmt.Sprintf("; left %s from another host or path", format.Plural(n, "snapshot"))
 	}
 	if n := r.countWaiting(); n > 0 {
-		summary += fmt.Sprintf("; --keep waits two days before it prunes %s of an earlier copy at this path",
+		summary += fmt.Sprintf("; --keep waits before it prunes %s of an earlier copy at this path",
 			format.Plural(n, "snapshot"))
+	}
+	if n := r.countWithLostWrites(); n > 0 && r.Keep != nil {
+		summary += fmt.Sprintf("; left %s with writes that the database has lost", format.Plural(n, "snapshot"))
+	}
+	if n := r.countOfPredecessors(); n > 0 && r.Keep != nil {
+		summary += fmt.Sprintf("; left %s of earlier databases at this path", format.Plural(n, "snapshot"))
 	}
 
 	r.notices.notef("%s", summary)
@@ -75,9 +81,26 @@ func (r *jobRun) countElsewhere(before inventory) (n int64) {
 	return n
 }
 
+// countWithLostWrites returns how many snapshots have writes that a repair or a failover has lost.
+func (r *jobRun) countWithLostWrites() int64 {
+	d := r.database
+	return int64(len(filter(r.series, func(b Backup) bool { return d.forked.has(&b) || d.repairHasLostStateOf(b) })))
+}
+
+// countOfPredecessors returns how many snapshots come from the databases that this one has
+// replaced. --keep never prunes them.
+func (r *jobRun) countOfPredecessors() (n int64) {
+	if r.life == nil {
+		return 0
+	}
+	for _, earlier := range r.life.replaced {
+		n += int64(len(earlier.saved))
+	}
+	return n
+}
+
 // countWaiting returns how many snapshots are due for pruning, but come from an earlier directory
-// at this host and path, as before a restore. --keep waits until that directory has not saved for
-// waitForDirectory.
+// at this host and path, as before a restore. See pruneGuard.hasStopped.
 func (r *jobRun) countWaiting() (n int64) {
 	if r.Keep == nil {
 		return 0
@@ -86,7 +109,7 @@ func (r *jobRun) countWaiting() (n int64) {
 	guard := d.newPruneGuard(r.series)
 	for _, b := range r.Keep.notKept(r.series) {
 		isOfEarlierCopy := d.isAtLocationOf(b) && !sameDirectory(&d.Backup, &b)
-		staysAnyway := d.isManagedByUser(b) || d.isBehind(b)
+		staysAnyway := d.isManagedByUser(b) || d.isBehind(b) || d.forked.has(&b) || d.repairHasLostStateOf(b)
 		if isOfEarlierCopy && !staysAnyway && !guard.mayPrune(b) {
 			n++
 		}
@@ -94,15 +117,19 @@ func (r *jobRun) countWaiting() (n int64) {
 	return n
 }
 
+// savedText begins the message of a run that fails although it has saved the database.
+func (r *jobRun) savedText() string {
+	if r.DryRun {
+		return "the backup would be saved"
+	}
+	return "the backup is saved"
+}
+
 // divergedError returns the error about a snapshot that the database does not descend from.
 func (r *jobRun) divergedError(b Backup) error {
-	outcome := "the backup is saved"
-	if r.DryRun {
-		outcome = "the backup would be saved"
-	}
 	return &exit.Error{
 		Code: exit.No,
-		Msg:  fmt.Sprintf("%s, but %s has a different history: the database was replaced with an older copy", outcome, b),
+		Msg:  fmt.Sprintf("%s, but %s has a different history: the database was replaced with an older copy", r.savedText(), b),
 		Hint: notice.Hint("that file may have the only copy of the lost writes: " +
 			"compare it with diff, and restore the keys that you need. " +
 			"Then move that file to another directory, so that restore knows which state is the newest"),
@@ -153,19 +180,8 @@ func (r *jobRun) warnOfRollback(before inventory) {
 	}
 }
 
-// warnOfOtherFiles warns of damaged snapshots with the name of the database, and of a lost database
-// that it has replaced.
-func (r *jobRun) warnOfOtherFiles(all []Backup) {
-	if b, ok := r.database.lostPredecessor(all, r.series); ok {
-		had := ""
-		if b.Keys != UnknownKeys {
-			had = ", which had " + format.Plural(b.Keys, "key")
-		}
-		r.notices.warnf("%s is not the database that %s was taken from%s. "+
-			"If the original was lost or its disk is not mounted, "+
-			"restore that file; otherwise move the old snapshots to another directory", r.Path, b, had)
-	}
-
+// warnOfDamagedFiles warns of damaged snapshots with the name of the database.
+func (r *jobRun) warnOfDamagedFiles(all []Backup) {
 	for _, b := range all {
 		if b.Name == r.database.Name {
 			r.warnOfDamage(b.Path, b.Err)
@@ -196,6 +212,9 @@ func SavedText(saved backup.Info, to Recipients) string {
 // noteEncryptionChange tells the user if the previous snapshot was encrypted, and the one that was
 // just saved is unencrypted or has other recipients. If the new snapshot is encrypted, it also says
 // how many unencrypted snapshots remain. earlier is sorted newest first.
+//
+// A plain snapshot can follow an encrypted one only if that is the first among plain ones; see
+// Database.EncryptedBackupIn.
 func noteEncryptionChange(n *Notices, saved Backup, earlier []Backup) {
 	earlier = filter(earlier, func(b Backup) bool { return b.Name == saved.Name })
 	if len(earlier) == 0 {

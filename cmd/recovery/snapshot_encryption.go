@@ -1,0 +1,67 @@
+package recovery
+
+import (
+	"context"
+	"os"
+	"slices"
+
+	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/userfile"
+	"kvsh/engine/ospath"
+)
+
+// A directory of encrypted backups is often mirrored to a place that the user does not trust. This
+// file keeps snapshot save from putting anything there that others can read: a plain snapshot, or
+// one that is encrypted to a key that may have leaked.
+
+// checkMayBePlain returns an error if a snapshot of db without encryption would join encrypted
+// ones, in the target directory or beside the target file. It does not encrypt unasked, because the
+// private key may be lost along with the database.
+func checkMayBePlain(ctx context.Context, s *session.Session, db backups.DB, target string, isDir bool) error {
+	if userfile.IsStdout(target) {
+		return nil
+	}
+	dir := target
+	if !isDir {
+		dir = ospath.Dir(target)
+		if holdsDatabase(dir, s.Path()) {
+			return nil // Whoever can read the file can read the database too.
+		}
+	}
+
+	// The check that follows reports a log that cannot be read.
+	database, _ := backups.Identify(s.Path()).WithLog(ctx, db)
+	last, ok := database.EncryptedBackupIn(dir)
+	if !ok {
+		return nil
+	}
+	return exit.Refusedf("this snapshot would not be encrypted, unlike %s", quote.Word(last.Path)).
+		WithHint("add --encrypt-to with the key of your backups; to stop encrypting, save to another directory")
+}
+
+// holdsDatabase reports whether dir is the parent directory of the database at path.
+func holdsDatabase(dir, path string) bool {
+	here, _ := os.Stat(dir) // After an error, SameFile returns false.
+	parent, _ := os.Stat(ospath.Parent(path))
+	_, err := os.Stat(path) // A URL has no parent.
+	return err == nil && os.SameFile(here, parent)
+}
+
+// withoutReplacedKeys returns the recipients, with the user's current key in place of any key that
+// rekey --new-key has replaced. A backup job may still name the old key, which may have leaked.
+func withoutReplacedKeys(ctx context.Context, s *session.Session, recipients backups.Recipients) (backups.Recipients, error) {
+	source, err := s.Keys.Source()
+	if err != nil || !slices.ContainsFunc(recipients, source.HasReplaced) {
+		return recipients, nil
+	}
+
+	current, err := ownRecipients(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	s.Note("--encrypt-to names a key that rekey --new-key has replaced, so your current key is used instead")
+	return append(slices.DeleteFunc(recipients, source.HasReplaced), current...), nil
+}
