@@ -28,6 +28,9 @@ type installJob struct {
 	request *backups.Request
 	source  backups.Source
 
+	// isFromDatabase means that the source is a directory or a server, and not a snapshot.
+	isFromDatabase bool
+
 	// endProgress removes the progress display, which must happen before the report.
 	endProgress func()
 }
@@ -104,6 +107,7 @@ func (j installJob) report(result *installation, dir string) {
 		}
 		s.Note(text)
 		result.marker.report()
+		j.noteHistoryLeftBehind(result, path)
 		return
 	}
 
@@ -117,9 +121,7 @@ func (j installJob) report(result *installation, dir string) {
 	}
 	s.Note(text + "; the old database is " + oldPath)
 	result.marker.report()
-	if backups.HasHistory(result.info) {
-		s.Note(replaceLeavesHistory(j.source.Path, path))
-	}
+	j.noteHistoryLeftBehind(result, path)
 
 	// Suggest diff only if the marker has compared the two databases, and has found changed keys.
 	isOldKnownReadable := result.marker.marked > 0 && !result.marker.isDamaged
@@ -128,6 +130,20 @@ func (j installJob) report(result *installation, dir string) {
 	}
 	goBack := notice.Run("restore", "--replace", oldPath)
 	s.Tell(notice.Tip("the history stays in the old database, so undo cannot reverse this; to go back", goBack))
+}
+
+// noteHistoryLeftBehind says how to get the history of the source, if the database at path lacks
+// it although the user has not asked for that.
+func (j installJob) noteHistoryLeftBehind(result *installation, path string) {
+	hasReplaced := result.oldPath != ""
+	hasArrived := backups.HasHistory(result.info) && !hasReplaced
+	switch {
+	case hasArrived || j.request.History || j.request.NoHistory:
+	case backups.HasHistory(result.info) || backups.HasHistory(j.source.Info):
+		j.session.Note(replaceLeavesHistory(j.source, j.request, path))
+	case j.isFromDatabase:
+		j.session.Note("the restored database starts without history; to get it, restore with --history to a new directory")
+	}
 }
 
 func restoredText(target string, info backup.Info) string {

@@ -10,6 +10,7 @@ import (
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
+	"kvsh/engine/setting"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
@@ -31,6 +32,9 @@ import (
 // snapshot gets a revision after the newest one of that database. So every revision number still
 // means one state. The history in a snapshot would not fit that numbering, and a replacement always
 // leaves it out.
+//
+// The settings fsync and history.keep stay as they are set in the old database. The snapshot
+// supplies those that are not set there.
 //
 // Unlike kvsh restore --replace, RestoreInPlace does not mark the restored keys as newly written.
 // If the database is synced, the next sync brings back the newer values of the other copies. To
@@ -96,10 +100,16 @@ func (r *inPlaceRestore) finish(newDir *vfs.Dir) error {
 		return err
 	}
 
+	old, err := manifest.Find(r.oldDir)
+	isOldReadable := err == nil
+	if isOldReadable {
+		keepSettings(man, old)
+	}
+
 	// If the old database is the one that was saved, the restored database continues its numbering.
 	snapshotStamp := r.snapshot.Info.SnapshotStamp
 	restoredAt := snapshotStamp.Next(r.options.Clock())
-	if old, err := manifest.Find(r.oldDir); err == nil && old.Ident.ID == r.snapshot.Info.Database {
+	if isOldReadable && old.Ident.ID == r.snapshot.Info.Database {
 		man.Replace(newDir, old, r.oldDir, r.options.Clock())
 		r.numberAfterOld(man)
 		restoredAt = man.Flushed.Stamp
@@ -111,6 +121,30 @@ func (r *inPlaceRestore) finish(newDir *vfs.Dir) error {
 	man.SetRestored(snapshotStamp)
 	man.AddDiscarded(snapshotStamp, restoredAt)
 	return digest.Create(r.ctx, newDir, man, r.options.BootOf(newDir))
+}
+
+// keepSettings gives restored, which has the settings of the snapshot, those that the user has set
+// in the old database. Going back to older data must not undo a later choice of how to protect it.
+//
+// A manifest does not store a default, so a setting that the user has reset since the snapshot
+// looks like one that was never set. The snapshot of the same database therefore cannot make a
+// setting weaker than its default. The setting replica is not kept, because a restore is a write.
+func keepSettings(restored, old *manifest.Manifest) {
+	isSameDatabase := old.Ident.ID == restored.Ident.ID
+	for _, name := range []string{setting.Fsync, setting.Keep} {
+		current, saved := old.Setting(name, ""), restored.Setting(name, "")
+		if current != "" || (isSameDatabase && !isSaferThanDefault(name, saved)) {
+			restored.Set(name, current)
+		}
+	}
+}
+
+// isSaferThanDefault reports whether the stored value of a setting loses less data than its
+// default. No value of fsync does.
+func isSaferThanDefault(name, value string) bool {
+	keep, err := setting.ParseKeep(value)
+	defaultKeep, _ := setting.ParseKeep(setting.DefaultKeep)
+	return name == setting.Keep && err == nil && keep > defaultKeep
 }
 
 // numberAfterOld gives the restored state a revision and a timestamp that the old database has not

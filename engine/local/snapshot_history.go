@@ -24,7 +24,8 @@ import (
 // overwritten or deleted. backup.Restore brings the history back, and Open and package repair can read it. Releases up to 1.0.0
 // refuse the file. Others can write, and trim the history, meanwhile.
 //
-// It returns engine.ErrUnsupported if the database is itself a snapshot.
+// If the database is itself a snapshot, the result has its history and its date. If that snapshot
+// has no history, the error is engine.ErrUnsupported.
 func (db *DB) WriteSnapshotWithHistory(ctx context.Context, begin func(backup.Info) (io.Writer, error)) (info backup.Info, err error) {
 	return db.WriteSnapshotWithHistoryAt(ctx, engine.Newest, begin)
 }
@@ -33,8 +34,13 @@ func (db *DB) WriteSnapshotWithHistory(ctx context.Context, begin func(backup.In
 // engine.ErrHistoryGone and engine.ErrNotYet like ViewAt.
 func (db *DB) WriteSnapshotWithHistoryAt(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (info backup.Info, err error) {
 	db = db.active()
-	if db.exists.Load() && db.isSnapshot() {
-		return info, engine.Errorf(engine.ErrUnsupported, "cannot save the history of a snapshot")
+	isSnapshot := db.exists.Load() && db.isSnapshot()
+	if isSnapshot && !db.hasPackedHistory() {
+		return info, engine.Errorf(engine.ErrUnsupported, "the snapshot has no history")
+	}
+	reader, err := db.withHistoryFrom(ctx, 0)
+	if err != nil {
+		return info, snapshotError(noPath, err)
 	}
 
 	// Another process may trim the history before this one has opened (pinned) the segments of the
@@ -42,8 +48,12 @@ func (db *DB) WriteSnapshotWithHistoryAt(ctx context.Context, at engine.Rev, beg
 	const maxTries = 100
 	hasBegun := false
 	for range maxTries {
-		err = db.snapshot(ctx, noPath, at, stateAndHistory, func(o table.Options, fill func(*table.Writer) error) (err error) {
+		err = reader.snapshot(ctx, noPath, at, stateAndHistory, func(o table.Options, fill func(*table.Writer) error) (err error) {
 			hasBegun = true
+			if isSnapshot && o.SnapshotRev == db.snapshotFile.Info.SnapshotRev {
+				// Copying an old backup must not make it the newest.
+				o.Created = db.snapshotFile.Info.Created
+			}
 			info, err = backup.WriteStream(o, begin, fill)
 			return err
 		})

@@ -18,14 +18,22 @@ import (
 
 // A Request says which state to restore, and how. Most of its fields are the flags of restore.
 type Request struct {
-	At       times.Moment // the revision or time of the state
-	To       string       // the new database, as it was typed; empty without --to
-	Target   string       // the path or URL that To stands for
-	Replace  bool         // replace an existing database
-	DryRun   bool         // change nothing
-	History  bool         // restore the whole history, or fail
-	Latest   bool         // take the newest file with the name of the database, whatever its series
-	KeyFlags []string     // the flags that select keys, as they were typed; nil for a full restore
+	At        times.Moment // the revision or time of the state
+	To        string       // the new database, as it was typed; empty without --to
+	Target    string       // the path or URL that To stands for
+	Replace   bool         // replace an existing database
+	DryRun    bool         // change nothing
+	History   bool         // restore the whole history, or fail
+	NoHistory bool         // restore no history, as --history=false asks
+	Latest    bool         // take the newest file with the name of the database, whatever its series
+	KeyFlags  []string     // the flags that select keys, as they were typed; nil for a full restore
+
+	// Selects reports whether KeyFlags select a key. It is nil for a full restore.
+	Selects func(family, key string) bool
+
+	// TakesHistory means that the target is a new directory, which may get a history without
+	// --history.
+	TakesHistory bool
 
 	// IsForRepair means that the state is not restored, but is one of the sources of a repair.
 	IsForRepair bool
@@ -48,6 +56,8 @@ func (o *Request) Command(from string) []string {
 	words := append([]string{"restore", from}, o.KeyFlags...)
 	if o.History {
 		words = append(words, "--history")
+	} else if o.NoHistory {
+		words = append(words, "--history=false")
 	}
 	if o.Replace {
 		words = append(words, "--replace")
