@@ -1,10 +1,13 @@
 package backup_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -190,6 +193,16 @@ func (l *life) moveToBackup() {
 	if got := statesOf(t, l.handle(saved.Path)); !maps.Equal(got, wantStates) {
 		t.Fatalf("the states in the file = %v, want %v", got, wantStates)
 	}
+	l.checkCutAnywhere(saved)
+
+	// A copy of the file must do as well as the file itself.
+	if l.r.IntN(2) == 0 {
+		copied := saveHistory(t, l.handle(saved.Path), func() {})
+		if !copied.Created.Equal(saved.Created) || copied.History != saved.History || copied.Place != saved.Place {
+			t.Fatalf("the copy is %+v, want it like %+v", copied, saved)
+		}
+		saved = copied
+	}
 	target := filepath.Join(fixture.Dir(t), "restored.kv")
 	_, err := backup.Restore(ctx, saved.Path, target, optionsOf(l.options))
 	must(t, err)
@@ -200,6 +213,33 @@ func (l *life) moveToBackup() {
 	}
 	if report, err := repair.Check(ctx, nil, target, true); err != nil || report.Verdict != repair.VerdictClean {
 		t.Fatalf("Check = %+v, %v, want clean", report, err)
+	}
+}
+
+// checkCutAnywhere restores the history in a file up to a random revision. The result must be clean,
+// and have the file's states up to that revision.
+func (l *life) checkCutAnywhere(file backup.Info) {
+	t, ctx := l.t, l.t.Context()
+	db := l.handle(file.Path)
+	first, _, err := db.Beginning(ctx)
+	must(t, err)
+	at := first + engine.Rev(l.r.Uint64N(uint64(file.Rev-first)+1))
+
+	var cut bytes.Buffer
+	_, err = db.WriteSnapshotWithHistoryAt(ctx, at, func(backup.Info) (io.Writer, error) { return &cut, nil })
+	must(t, err)
+	path, target := filepath.Join(t.TempDir(), "cut.kvs"), filepath.Join(fixture.Dir(t), "cut.kv")
+	must(t, os.WriteFile(path, cut.Bytes(), 0o600))
+	_, err = backup.Restore(ctx, path, target, optionsOf(l.options))
+	must(t, err)
+
+	want := statesOf(t, db)
+	maps.DeleteFunc(want, func(rev engine.Rev, _ string) bool { return rev > at })
+	if got := statesOf(t, l.handle(target)); !maps.Equal(got, want) {
+		t.Fatalf("the states up to revision %d = %v, want %v", at, got, want)
+	}
+	if report, err := repair.Check(ctx, nil, target, true); err != nil || report.Verdict != repair.VerdictClean {
+		t.Fatalf("Check of the history up to revision %d = %+v, %v, want clean", at, report, err)
 	}
 }
 

@@ -123,6 +123,9 @@ func (r *inPlaceRestore) finish(newDir *vfs.Dir) error {
 	return digest.Create(r.ctx, newDir, man, r.options.BootOf(newDir))
 }
 
+// feedKeep is the stored value of history.keep that the first import of a feed sets.
+const feedKeep = "3650d"
+
 // keepSettings gives restored, which has the settings of the snapshot, those that the user has set
 // in the old database. Going back to older data must not undo a later choice of how to protect it.
 //
@@ -133,7 +136,10 @@ func keepSettings(restored, old *manifest.Manifest) {
 	isSameDatabase := old.Ident.ID == restored.Ident.ID
 	for _, name := range []string{setting.Fsync, setting.Keep} {
 		current, saved := old.Setting(name, ""), restored.Setting(name, "")
-		if current != "" || (isSameDatabase && !isSaferThanDefault(name, saved)) {
+		switch {
+		case current == feedKeep && saved != "" && !isSameDatabase:
+			// The job of a lost feed has begun a new database, whose retention nobody has chosen.
+		case current != "", isSameDatabase && !isSaferThanDefault(name, saved):
 			restored.Set(name, current)
 		}
 	}
