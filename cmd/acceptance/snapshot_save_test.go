@@ -14,6 +14,8 @@ func TestSaveSuggestsHistoryIfItIsKeptForYears(t *testing.T) {
 		{"set a 1; snapshot save 1.kvs", false},
 		{"config history.keep 10y; snapshot save 2.kvs", true},
 		{"snapshot save --history 3.kvs", false},
+		{"snapshot save --history=false 5.kvs", false},
+		{"snapshot save .", false},
 	} {
 		if said := typeAtPrompt(t, step.line); strings.Contains(said, "add --history") != step.suggests {
 			t.Errorf("%s says %q, want --history suggested: %t", step.line, said, step.suggests)

@@ -10,7 +10,6 @@ import (
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
-	"kvsh/engine/setting"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
@@ -103,7 +102,7 @@ func (r *inPlaceRestore) finish(newDir *vfs.Dir) error {
 	old, err := manifest.Find(r.oldDir)
 	isOldReadable := err == nil
 	if isOldReadable {
-		keepSettings(man, old)
+		man.KeepSettingsOf(old)
 	}
 
 	// If the old database is the one that was saved, the restored database continues its numbering.
@@ -121,36 +120,6 @@ func (r *inPlaceRestore) finish(newDir *vfs.Dir) error {
 	man.SetRestored(snapshotStamp)
 	man.AddDiscarded(snapshotStamp, restoredAt)
 	return digest.Create(r.ctx, newDir, man, r.options.BootOf(newDir))
-}
-
-// feedKeep is the stored value of history.keep that the first import of a feed sets.
-const feedKeep = "3650d"
-
-// keepSettings gives restored, which has the settings of the snapshot, those that the user has set
-// in the old database. Going back to older data must not undo a later choice of how to protect it.
-//
-// A manifest does not store a default, so a setting that the user has reset since the snapshot
-// looks like one that was never set. The snapshot of the same database therefore cannot make a
-// setting weaker than its default. The setting replica is not kept, because a restore is a write.
-func keepSettings(restored, old *manifest.Manifest) {
-	isSameDatabase := old.Ident.ID == restored.Ident.ID
-	for _, name := range []string{setting.Fsync, setting.Keep} {
-		current, saved := old.Setting(name, ""), restored.Setting(name, "")
-		switch {
-		case current == feedKeep && saved != "" && !isSameDatabase:
-			// The job of a lost feed has begun a new database, whose retention nobody has chosen.
-		case current != "", isSameDatabase && !isSaferThanDefault(name, saved):
-			restored.Set(name, current)
-		}
-	}
-}
-
-// isSaferThanDefault reports whether the stored value of a setting loses less data than its
-// default. No value of fsync does.
-func isSaferThanDefault(name, value string) bool {
-	keep, err := setting.ParseKeep(value)
-	defaultKeep, _ := setting.ParseKeep(setting.DefaultKeep)
-	return name == setting.Keep && err == nil && keep > defaultKeep
 }
 
 // numberAfterOld gives the restored state a revision and a timestamp that the old database has not
