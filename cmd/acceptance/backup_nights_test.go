@@ -166,6 +166,30 @@ func TestMonitorOfRebuiltDatabase(t *testing.T) {
 	})
 }
 
+func TestKeepPrunesTheRoundsOfARebuiltDatabase(t *testing.T) {
+	withNightlyJob(t, func(j nightlyJob) {
+		j.fill(90)
+		j.busyNights(2, 1, "--keep", "3d")
+		lasting := j.files()
+
+		// The database shrinks to far less than half of the lasting one.
+		var rounds []string
+		for keys := 80; keys > 0; keys -= 8 {
+			j.wait(1)
+			j.must(os.RemoveAll("a.kv"))
+			j.fill(keys)
+			before := j.files()
+			j.run("a.kv", "snapshot", "save", "backups", "--keep", "3d", "--dry-run")
+			j.wantFiles(len(before), before...)
+			rounds = append(rounds, j.save("--keep", "3d"))
+		}
+		j.wantFiles(6, slices.Concat(lasting, rounds[:1], rounds[len(rounds)-3:])...)
+		if got := j.outcome("--keep", "3d"); got != "." {
+			j.t.Errorf("the outcome is %q, want success in silence", got)
+		}
+	})
+}
+
 func TestFirstBackupStaysWhileARuleHasRoom(t *testing.T) {
 	withNightlyJob(t, func(j nightlyJob) {
 		j.fill(1)

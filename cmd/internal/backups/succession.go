@@ -162,6 +162,20 @@ func (l *life) isOfRebuildingJob() bool {
 	return second != nil && l.length() <= 2*max(previous.length(), second.length())
 }
 
+// prunableRounds returns the earlier lives whose snapshots --keep may remove, because a job has
+// rebuilt the database since. l may be nil. Two kinds of round are spared. The predecessor of l may
+// turn out to have been lost. And the first rounds are the evidence of the habit: without them, the
+// next round would be compared with a database that was in lasting use.
+func (l *life) prunableRounds() []*life {
+	if l == nil || l.isStandIn() || l.predecessor == nil || !l.predecessor.isOfRebuildingJob() {
+		return nil
+	}
+	return filter(l.replaced, func(round *life) bool {
+		isRoutine := round.isOfRebuildingJob() && round.predecessor.isOfRebuildingJob()
+		return isRoutine && round != l.predecessor && !round.isStandIn()
+	})
+}
+
 // isStandIn reports whether l is the life of a stand-in. l may be nil.
 func (l *life) isStandIn() bool { return l != nil && l.standsInFor != nil }
 
