@@ -39,9 +39,27 @@ const (
 const DefaultKeep = "7d"
 
 // HistoryLimit is the size in bytes above which a database in a directory trims its history earlier
-// than Keep says, provided that the history is also larger than the live data and Keep is not
-// forever.
+// than Keep says, provided that the history is also larger than the live data. The limit does not
+// apply if the user has raised Keep; see IsRaised.
 const HistoryLimit = 1 << 30
+
+// FeedKeep is the value of Keep that kvsh itself sets for a feed, a database that mirrors a
+// recurring import. It means ten years. Nobody has asked for that much, so HistoryLimit stays in
+// force. Ten years that the user has chosen are stored in another spelling; see Stored.
+const FeedKeep = "feed"
+
+const (
+	tenYears       = 10 * 365 * day
+	storedFeedKeep = "3650d"
+)
+
+// IsRaised reports whether a stored value of Keep is longer than the default by the user's choice.
+// Releases before 2.0 stored a user's ten years like FeedKeep, so that value does not count.
+func IsRaised(stored string) bool {
+	keep, err := ParseKeep(stored)
+	usual, _ := ParseKeep(DefaultKeep)
+	return err == nil && keep > usual && stored != storedFeedKeep
+}
 
 // Defaults lists every setting with its default value.
 var Defaults = []Setting{{Fsync, Always}, {Keep, DefaultKeep}, {Replica, "off"}}
@@ -54,7 +72,9 @@ func Check(name, value string) (err error) {
 			err = engine.Errorf(engine.ErrInvalid, "%q is not %s, %s or %s", value, Always, Interval, Never)
 		}
 	case Keep:
-		_, err = ParseKeep(value)
+		if value != FeedKeep {
+			_, err = ParseKeep(value)
+		}
 	case Replica:
 		if value != "on" && value != "off" {
 			err = engine.Errorf(engine.ErrInvalid, "%q is not on or off", value)
@@ -71,14 +91,19 @@ func Check(name, value string) (err error) {
 // beyond the syntax of time.ParseDuration, it knows only the units d and w, after a single number
 // below 32768 (15 bits):
 //
-//	value    stored as
-//	7d       7d
-//	6mo      180d
-//	1w2d     216h0m0s
-//	forever  the longest time.Duration, as text
+//	value     stored as
+//	7d        7d
+//	6mo       180d
+//	1w2d      216h0m0s
+//	FeedKeep  3650d
+//	10y       87600h0m0s, also if it is written as 3650d
+//	forever   the longest time.Duration, as text
 func Stored(name, value string) (string, error) {
 	if err := Check(name, value); err != nil || name != Keep {
 		return value, err
+	}
+	if value == FeedKeep {
+		return storedFeedKeep, nil
 	}
 	keep, err := ParseKeep(value)
 	if err != nil {
@@ -89,6 +114,8 @@ func Stored(name, value string) (string, error) {
 	isSingleNumber := err == nil
 	hasMonthsOrYears := strings.Contains(value, "mo") || strings.Contains(value, "y")
 	switch {
+	case keep == tenYears:
+		return keep.String(), nil
 	case hasMonthsOrYears && keep%day == 0 && keep/day < 1<<15:
 		return fmt.Sprintf("%dd", keep/day), nil
 	case hasMonthsOrYears, value == keepForever, !isSingleNumber && strings.ContainsAny(value, "dw"):
@@ -97,11 +124,14 @@ func Stored(name, value string) (string, error) {
 	return value, nil
 }
 
-// Shown returns the text to show to the user for a stored value. It turns the stored form of
-// "forever" back into that word, and leaves all other values as they are stored.
+// Shown returns the text to show to the user for a stored value. It turns the stored forms of
+// "forever" and "10y" back into those words, and leaves all other values as they are stored.
 func Shown(name, stored string) string {
-	if name == Keep && stored == Forever.String() {
+	switch {
+	case name == Keep && stored == Forever.String():
 		return keepForever
+	case name == Keep && stored == tenYears.String():
+		return "10y"
 	}
 	return stored
 }

@@ -2,7 +2,6 @@ package dbconn
 
 import (
 	"context"
-	"fmt"
 
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
@@ -22,7 +21,7 @@ type Archive uint8
 
 const (
 	NoArchive             Archive = iota // the default of history.keep
-	FeedArchive                          // ten years, which unlike "forever" leaves the limit on size in force
+	FeedArchive                          // ten years, within the limit on size
 	BackfillArchive                      // forever, because any limit would erase the oldest versions
 	SecretBackfillArchive                // forever, with a warning, because old passwords are kept too
 )
@@ -30,7 +29,7 @@ const (
 // keep returns the value of history.keep.
 func (a Archive) keep() string {
 	if a == FeedArchive {
-		return "10y"
+		return setting.FeedKeep
 	}
 	return "forever"
 }
@@ -38,15 +37,14 @@ func (a Archive) keep() string {
 // describe returns the predicate of a sentence about a database with this archive, such as "keeps
 // its history forever (history.keep)".
 func (a Archive) describe() string {
-	howLong := "forever"
-	if a == FeedArchive {
-		howLong = "for 10 years"
+	const forever = "keeps its history forever (" + setting.Keep + ")"
+	switch a {
+	case FeedArchive:
+		return "keeps its history for 10 years (" + setting.Keep + "), up to about 1 GiB"
+	case SecretBackfillArchive:
+		return forever + ", including old passwords"
 	}
-	text := fmt.Sprintf("keeps its history %s (%s)", howLong, setting.Keep)
-	if a == SecretBackfillArchive {
-		text += ", including old passwords"
-	}
-	return text
+	return forever
 }
 
 // applyTo sets history.keep in o, and mentions it in the notice that the database was created.
