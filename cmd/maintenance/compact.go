@@ -47,7 +47,7 @@ var CompactSpec = cmdline.Spec{
 	Exits: cmdline.Exits{
 		exit.Yes:     "success",
 		exit.Busy:    "timed out waiting for the lock",
-		exit.Refused: "not confirmed",
+		exit.Refused: "not confirmed, or --keep under try",
 	},
 	Stores: cmdline.DurableStore,
 	Output: cmdline.PrintsNothing,
@@ -68,7 +68,7 @@ that nobody holds, too, but does not count them.
 
 Cleanup trusts the clock only after two writes a day apart. --keep trusts it at
 once, and overrides the retention period for this run, in all column families.
-6m means six minutes and 6mo six months, so a terminal asks you to confirm 6m.
+Write months as 6mo. 30m means minutes, but a value such as 6m is refused.
 
 --keep 0s erases every overwritten, deleted or expired value and empties
 quarantine/, so check the clock first. This cannot be undone: undo and --at can
@@ -79,6 +79,13 @@ no longer reach the removed history. Snapshots and copies are not affected.`,
 			if c.Flags().Changed("keep") {
 				if err := families.CheckFlag(c, s, "--keep removes the history of"); err != nil {
 					return err
+				}
+				if err := keep.checkUnit(); err != nil {
+					return err
+				}
+				if s.TriedCopy() == session.TryCopy && !s.Settings.DryRun {
+					return exit.Refusedf("--keep is not allowed under try, where it would remove only the history of the copy").
+						WithHint("run compact by itself, after try")
 				}
 				o.Keep = &keep.span
 			}
@@ -197,9 +204,6 @@ func compact(ctx context.Context, s *session.Session, o local.CompactOptions, ke
 	}
 	if err != nil {
 		return err
-	}
-	if o.Keep != nil {
-		s.WarnIfTried("the database keeps its history")
 	}
 
 	after, err := local.InfoOf(nil, s.Path())

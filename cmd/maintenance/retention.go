@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
 
 	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
@@ -22,8 +24,9 @@ import (
 // both tell a user at a terminal how much history is affected before they act.
 //
 // One spelling is a trap. Here 6m means six minutes, but a user who knows the rules of snapshot
-// save --keep may mean six months. Such a value is called ambiguous, and a user at a terminal must
-// confirm it.
+// save --keep may mean six months. Such a value is called ambiguous, and is refused. The exception
+// is a multiple of five, such as 30m, which is the usual way to write minutes. A user at a terminal
+// must still confirm it.
 
 // A retention is how long history is kept: a value of compact --keep or of the setting history.keep.
 type retention struct {
@@ -40,11 +43,51 @@ func parseRetention(text string) (retention, error) {
 	return retention{span, text}, err
 }
 
-// isAmbiguous reports whether the retention is a positive whole number of minutes, written like 6m.
+// parseKeepSetting parses a new value of history.keep.
+func parseKeepSetting(text string) (retention, error) {
+	span, err := setting.ParseKeep(text)
+	if err != nil {
+		return retention{}, fmt.Errorf("set %s: %w", setting.Keep, err)
+	}
+	r := retention{span, text}
+	return r, r.checkUnit()
+}
+
+// finalMinutes splits a retention that ends in minutes, such as 6m or 1y6m, into the text before
+// that number and the number. minutes is 0 if the retention ends in another unit.
+func (r retention) finalMinutes() (before string, minutes float64) {
+	text, ok := strings.CutSuffix(r.text, "m")
+	if !ok {
+		return r.text, 0
+	}
+	before = strings.TrimRight(text, "0123456789.")
+	minutes, _ = strconv.ParseFloat(text[len(before):], 64)
+	return before, minutes
+}
+
+// isAmbiguous reports whether the retention is a positive number of minutes, written like 6m.
 func (r retention) isAmbiguous() bool {
-	number, ok := strings.CutSuffix(r.text, "m")
-	n, err := strconv.ParseUint(number, 10, 64)
-	return ok && err == nil && n > 0
+	before, minutes := r.finalMinutes()
+	return before == "" && minutes > 0
+}
+
+// checkUnit returns an error if the m at the end of the retention may well stand for months, as in
+// 6m or 1y6m.
+func (r retention) checkUnit() error {
+	before, minutes := r.finalMinutes()
+	isOddNumber := r.isAmbiguous() && r.span%(5*time.Minute) != 0
+	followsYears := minutes > 0 && strings.HasSuffix(before, "y")
+	if !isOddNumber && !followsYears {
+		return nil
+	}
+
+	asMonths := r.text + "o"
+	if minutes != math.Trunc(minutes) {
+		// Months must be whole numbers. One month counts as 30 days.
+		asMonths = fmt.Sprintf("%s%.0fd", before, minutes*30)
+	}
+	return exit.Usagef("the m in %s could mean months or minutes", r.text).
+		WithHint(fmt.Sprintf("write %s for months, or %s%.0fs for minutes", asMonths, before, minutes*60))
 }
 
 // announce tells the user how much history is about to be removed. It returns an error if the user declines.
@@ -97,9 +140,7 @@ func (r retention) confirm(s *session.Session, action string) error {
 		return nil
 	}
 
-	// 30m is probably meant as minutes, but 6m is probably not, so 6m is explained even with -q.
-	isRound := r.span%(5*time.Minute) == 0
-	s.AlertIf(!isRound, fmt.Sprintf("%s means %s; for months, write %so", r.text, format.SpelledDuration(r.span), r.text))
+	s.Note(fmt.Sprintf("%s means %s; for months, write %so", r.text, format.SpelledDuration(r.span), r.text))
 	if s.AskUser == nil {
 		return nil
 	}
