@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"kvsh/engine"
 	"kvsh/engine/log"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
@@ -63,6 +64,15 @@ func IsHalfRestored(dir *vfs.Dir) bool {
 		}
 	}
 	return hasData(dir)
+}
+
+// CheckNotHalfRestored returns engine.ErrRestoring if IsHalfRestored, so that an empty database does
+// not take the place of the restored one.
+func CheckNotHalfRestored(dir *vfs.Dir) error {
+	if !IsHalfRestored(dir) {
+		return nil
+	}
+	return engine.Errorf(engine.ErrRestoring, "%s: the database is incomplete: a restore was interrupted", dir.Path())
 }
 
 // RemoveUnfinishedData removes the data in a directory that has UnfinishedFile and no manifest. The

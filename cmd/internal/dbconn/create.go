@@ -149,6 +149,21 @@ func checkCreatable(path string) error {
 	return checkWriteAccess("create", path, path)
 }
 
+// checkWriteMayCreate returns the error with which the first write would refuse to create a missing
+// database, because a restore was interrupted or the directory is on a network file system.
+func (c *Conn) checkWriteMayCreate() error {
+	key, _ := c.host.Key()
+	if dbpath.CheckHasFiles(key.Path) != nil {
+		return nil
+	}
+	if !c.options.MayCreate {
+		if err := manifest.CheckNotOnNetwork(key.Path); err != nil {
+			return err
+		}
+	}
+	return manifest.CheckNotHalfRestored(vfs.At(vfs.OS, key.Path))
+}
+
 // checkWriteAccess returns the error of an operation on path if this process cannot create files in
 // dir.
 func checkWriteAccess(op, path, dir string) error {
