@@ -11,30 +11,37 @@ import (
 )
 
 // A restore or repair replaces a.kv with a new directory, and keeps the old one under a name such
-// as a-old-20260102T150405Z.kv. A bind mount and a working directory follow a directory when it is
-// renamed. So a container that has a.kv mounted, or a shell that is inside it, goes on writing to
-// the old database, and checkNotReplaced cannot tell. This file recognizes that case by the
-// directory's name.
+// as a-old-20260102T150405Z.kv. Forget does the same, and then removes the old one. A bind mount
+// and a working directory follow a directory when it is renamed. So a container that has a.kv
+// mounted, or a shell that is inside it, still reaches the old database by an unchanged path. Its
+// reads would be stale, and its writes lost.
+//
+// This file recognizes that case by the directory's name. A DB checks when it finds its database
+// (identify), and again whenever MARK suggests a replacement (checkNotReplaced). For a path that is
+// not a mount point, a check takes one system call.
 
-// warnIfOldDatabase warns, once, if db.path leads to such an old database although it does not
-// spell out that name. Only the current name of the directory counts: once the user renames it or
-// moves it back, it is a database like any other.
-func (w *writer) warnIfOldDatabase(db *DB) {
-	if w.hasWarnedOfOldDatabase || db.opts.FS != vfs.OS {
-		return
+// explainOldDatabase returns the text of an error if db.path leads to such an old database although
+// it does not spell out that name, and otherwise "". Only the current name of the directory counts:
+// once the user renames it or moves it back, it is a database like any other.
+func (db *DB) explainOldDatabase() string {
+	if db.opts.FS != vfs.OS {
+		return ""
 	}
 
-	name, advice := mountedName(db.path), "restart the container, or mount the database again"
+	advice := "restart the container, or mount the database again"
+	path := db.dir.Path()
+	name, isRemoved := mountedName(path)
 	if name == "" {
-		name, advice = workingName(db.path), "change to its directory again"
-	}
-	if !isOldNameOfAny(name) || name == filepath.Base(db.path) {
-		return
+		name, advice = workingName(path), "change to the database's directory again"
 	}
 
-	w.hasWarnedOfOldDatabase = true
-	db.opts.warn(fmt.Sprintf("%q leads to %s, the old database that a restore or repair has replaced; to write to the new one, %s",
-		db.path, name, advice))
+	switch {
+	case isRemoved:
+		return "the mounted directory has been removed or replaced; " + advice
+	case isOldNameOfAny(name) && name != filepath.Base(path):
+		return fmt.Sprintf("the path leads to %q, the old database that a restore or repair has replaced; %s", name, advice)
+	}
+	return ""
 }
 
 // workingName returns the current name of the working directory if path is ".", and otherwise "".

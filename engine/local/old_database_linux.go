@@ -9,13 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mountedName returns the current name of the directory that is mounted at path. It returns "" if path is not a mount
-// point, or if Linux is older than 5.8.
-func mountedName(path string) string {
+// mountedName returns the current name of the directory that is mounted at path, and whether that
+// directory has been removed. The name is "" if path is not a mount point, or if Linux is older
+// than 5.8.
+func mountedName(path string) (name string, isRemoved bool) {
 	var stat unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &stat)
 	if err != nil || stat.Attributes&unix.STATX_ATTR_MOUNT_ROOT == 0 {
-		return ""
+		return "", false
 	}
 
 	// Look up the mount by its ID. Without /proc, the name stays unknown.
@@ -24,9 +25,10 @@ func mountedName(path string) string {
 	for line := range strings.Lines(string(mounts)) {
 		fields := strings.SplitN(line, " ", 5) // mount ID, parent ID, device, mounted directory, the rest
 		if len(fields) == 5 && fields[0] == id {
-			// The kernel writes a space as an octal escape.
-			return strings.ReplaceAll(filepath.Base(fields[3]), `\040`, " ")
+			// The kernel marks a removed directory with a suffix, and writes a space as an escape.
+			dir, isRemoved := strings.CutSuffix(fields[3], "//deleted")
+			return strings.ReplaceAll(filepath.Base(dir), `\040`, " "), isRemoved
 		}
 	}
-	return ""
+	return "", false
 }

@@ -3,4 +3,4 @@
 package local
 
 // mountedName returns "", because this system does not tell which directory is mounted.
-func mountedName(string) string { return "" }
+func mountedName(string) (name string, isRemoved bool) { return "", false }
