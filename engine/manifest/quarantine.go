@@ -20,6 +20,7 @@ import (
 
 const (
 	// QuarantineDir keeps the bytes that recovery removes from the log, one file for each removal.
+	// It also keeps the tables that QuarantineFile moves there.
 	QuarantineDir = "quarantine"
 
 	// RepairLog has a line for each removal. It says when, from where and why the bytes were
@@ -55,21 +56,42 @@ func Quarantine(dir *vfs.Dir, file string, offset int64, data []byte, reason str
 		return err
 	}
 
-	return logRemoval(dir, name, file, offset, data, reason, now)
+	return logRemoval(dir, name, file, offset, int64(len(data)), reason, now)
+}
+
+// QuarantineFile moves a whole file of the database to QuarantineDir, where it keeps its name, and
+// appends a line to RepairLog. Both are durable when it returns.
+func QuarantineFile(dir *vfs.Dir, file, reason string, now time.Time) error {
+	info, err := dir.Stat(file)
+	if err != nil {
+		return err
+	}
+	if err := MakeFolders(dir, QuarantineDir); err != nil {
+		return err
+	}
+
+	name := QuarantineDir + "/" + filepath.Base(file)
+	if err := dir.Rename(file, name); err != nil {
+		return err
+	}
+	if err := dir.SyncDir(QuarantineDir); err != nil {
+		return err
+	}
+	return logRemoval(dir, name, file, 0, info.Size(), reason, now)
 }
 
 // LogDiscarded is like Quarantine for bytes that are not worth keeping. It writes only the line.
 func LogDiscarded(dir *vfs.Dir, file string, offset int64, data []byte, reason string, now time.Time) error {
-	return logRemoval(dir, "discarded", file, offset, data, reason, now)
+	return logRemoval(dir, "discarded", file, offset, int64(len(data)), reason, now)
 }
 
 // logRemoval appends a durable line to RepairLog. keptAs is the path of the quarantined file, or
 // "discarded". readRepairLog parses the line, which looks like this:
 //
 //	2027-01-04T11:51:40Z quarantine/00000000000000000001.68: 127 bytes from byte 68 of log/00000000000000000001: REASON
-func logRemoval(dir *vfs.Dir, keptAs, file string, offset int64, data []byte, reason string, now time.Time) error {
+func logRemoval(dir *vfs.Dir, keptAs, file string, offset, size int64, reason string, now time.Time) error {
 	err := appendLine(dir, RepairLog, fmt.Sprintf("%s %s: %d bytes from byte %d of %s: %s",
-		now.UTC().Format(time.RFC3339), keptAs, len(data), offset, file, strings.ReplaceAll(reason, "\n", " ")))
+		now.UTC().Format(time.RFC3339), keptAs, size, offset, file, strings.ReplaceAll(reason, "\n", " ")))
 	if err != nil {
 		return err
 	}
