@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
@@ -137,4 +139,23 @@ func countAllKeys(ctx context.Context, path string) (keys int64, err error) {
 		return nil
 	})
 	return keys, err
+}
+
+// withUnusedSources adds to the error of snapshotLossError that the paths of --from were not used,
+// and how to take the missing keys from the first of them.
+func withUnusedSources(err error, to string, sources []string) error {
+	e, ok := errors.AsType[*exit.Error](err)
+	if !ok || len(sources) == 0 {
+		return err
+	}
+	e.Msg += "; --from cannot fill the gaps of a snapshot"
+
+	source := "BACKUP"
+	if dbpath.IsSnapshot(sources[0]) || dbpath.IsDatabase(sources[0]) {
+		source = sources[0]
+	}
+	fill := fmt.Sprintf("kvsh -d %s export --all | kvsh -d %s import --on-conflict keep", quote.ForSh(source), quote.ForSh(to))
+	const label = "to add the missing keys from an older backup, including any that were deleted since"
+	e.Hint.Commands = append(e.Hint.Commands, notice.Written(fill).WithLabel(notice.Indent+label))
+	return e
 }

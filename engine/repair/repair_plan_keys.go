@@ -41,6 +41,10 @@ type LostKey struct {
 
 	// Unproven means that the outcome depends on an unproven snapshot, see Loss.Unproven.
 	Unproven bool
+
+	// MayBeIntact means that the key is listed only because it is in a damaged range of keys, so it
+	// may have lost nothing.
+	MayBeIntact bool
 }
 
 // maxLostKeys limits how many keys a plan names.
@@ -100,9 +104,9 @@ func (f *lostKeyFinder) addReadableKeys(l *Loss) error {
 		case err != nil:
 			return err
 		case !exists:
-			f.add(l, lost.Key, nil)
+			f.add(l, lost.Key, nil, byName)
 		case isRevUnknown || newest.Rev < lost.Rev:
-			f.add(l, lost.Key, &newest)
+			f.add(l, lost.Key, &newest, byName)
 		}
 	}
 	return nil
@@ -122,7 +126,7 @@ func (f *lostKeyFinder) addKeysInRange(l *Loss) error {
 
 		isUpToDate, err := f.isUpToDate(v, l)
 		if !isUpToDate {
-			f.add(l, v.Key, v)
+			f.add(l, v.Key, v, byRange)
 		}
 		return err
 	})
@@ -155,9 +159,17 @@ func (l *Loss) mayHaveLostNewer(v *table.Version) bool {
 	return isInPart && v.Rev < l.maxRev
 }
 
+// A keyEvidence says why a key counts as affected by a loss.
+type keyEvidence int
+
+const (
+	byName  keyEvidence = iota // the lost data names the key
+	byRange                    // the key is in the range of the lost data
+)
+
 // add adds a key that l affects. fallback is its newest remaining version, or nil. If there are too
 // many keys, add flags the plan as incomplete instead.
-func (f *lostKeyFinder) add(l *Loss, internalKey []byte, fallback *table.Version) {
+func (f *lostKeyFinder) add(l *Loss, internalKey []byte, fallback *table.Version, evidence keyEvidence) {
 	wasWrittenAfterLoss := fallback != nil && fallback.Rev > l.Last
 	if wasWrittenAfterLoss {
 		return
@@ -169,7 +181,9 @@ func (f *lostKeyFinder) add(l *Loss, internalKey []byte, fallback *table.Version
 
 	family, name := table.SplitKey(internalKey)
 	key := LostKey{Family: string(family), Key: string(name)}
-	key.Unproven = l.Unproven || f.keys[string(internalKey)].Unproven
+	earlier, isListed := f.keys[string(internalKey)]
+	key.Unproven = l.Unproven || earlier.Unproven
+	key.MayBeIntact = evidence == byRange && (!isListed || earlier.MayBeIntact)
 	switch {
 	case fallback == nil:
 		key.Left = LeftAbsent
