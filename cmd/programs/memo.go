@@ -24,6 +24,7 @@ import (
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/manifest"
 	"kvsh/format/secret"
 
 	"github.com/spf13/cobra"
@@ -181,7 +182,11 @@ func (m *memo) runOrAwait(ctx context.Context) (hasRun bool, cached []byte, err 
 // locks in its directory, so lockKey creates the database if necessary.
 func (m *memo) lockKey(ctx context.Context) (*locks.Held, error) {
 	path := m.s.Path()
-	if dbpath.CheckHasFiles(path) == nil {
+	if dbpath.CheckHasFiles(path) == nil && !dbpath.IsDatabase(path) {
+		// The user has not asked for a database, so the rule for a first write applies.
+		if err := manifest.CheckNotOnNetwork(path); err != nil {
+			return nil, err
+		}
 		err := local.Create(ctx, path, local.Options{OnNotice: m.s.NoticesOf(path)})
 		if err != nil && !errors.Is(err, engine.ErrExists) {
 			return nil, err

@@ -138,15 +138,11 @@ func TestPowerFailureInRepeatedRestore(t *testing.T) {
 	}
 }
 
-func TestOverrideOfStoppedRestore(t *testing.T) {
+func TestCreateAfterStoppedRestore(t *testing.T) {
 	afterEachStop(t, func(d restoreDisk, step int) {
-		var kinds []engine.NoticeKind
-		o := local.Options{FS: d.FS, OnNotice: func(n engine.Notice) { kinds = append(kinds, n.Kind) }}
-		must(t, local.Create(manifest.WithRestoreOverride(t.Context()), "a.kv", o))
-		if !slices.Contains(kinds, engine.NoticeWarning) {
-			t.Errorf("step %d: Create gives the notices %v, want a warning", step, kinds)
+		if err := local.Create(t.Context(), "a.kv", local.Options{FS: d.FS}); !errors.Is(err, engine.ErrRestoring) {
+			t.Errorf("step %d: Create = %v, want ErrRestoring", step, err)
 		}
-		d.wantWorkingDatabase(step)
 	})
 }
 

@@ -38,6 +38,41 @@ func TestKeepForever(t *testing.T) {
 	}
 }
 
+// The size limit trims young history unless the user has raised history.keep.
+func TestSizeLimitEndsWithRaisedKeep(t *testing.T) {
+	for _, c := range []struct {
+		keep                   string
+		isFromV1, wantsTrimmed bool
+	}{
+		{keep: "7d", wantsTrimmed: true},
+		{keep: "1d", wantsTrimmed: true},
+		{keep: setting.FeedKeep, wantsTrimmed: true},
+		{keep: "3650d", isFromV1: true, wantsTrimmed: true},
+		{keep: "365d", isFromV1: true},
+		{keep: "8d"},
+		{keep: "1y"},
+		{keep: "10y"},
+		{keep: "3650d"},
+	} {
+		o := Options{sizes: lawSizes, Settings: []Setting{{Name: setting.Keep, Value: c.keep}}}
+		o.sizes.minHistory = 1
+		db := mustOpen(t, filepath.Join(fixture.Dir(t), "a.kv"), o)
+		for i := range 30 {
+			fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: strings.Repeat(fmt.Sprint(i), 100)}})
+			if i == 0 && c.isFromV1 {
+				setStored(t, db, c.keep)
+			}
+		}
+		if err := db.Compact(t.Context(), CompactOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		if first, _, err := db.Beginning(t.Context()); (first > 1) != c.wantsTrimmed || err != nil {
+			t.Errorf("%+v: the history begins at revision %d, %v", c, first, err)
+		}
+		db.Close()
+	}
+}
+
 // setStored writes a value of history.keep to MANIFEST that this version does not accept.
 func setStored(t *testing.T, db *DB, value string) {
 	t.Helper()

@@ -153,7 +153,8 @@ func checkCreatable(path string) error {
 // database, because a restore was interrupted or the directory is on a network file system.
 func (c *Conn) checkWriteMayCreate() error {
 	key, _ := c.host.Key()
-	if dbpath.CheckHasFiles(key.Path) != nil {
+	dir := vfs.At(vfs.OS, key.Path)
+	if dbpath.CheckHasFiles(key.Path) != nil || manifest.Exists(dir) {
 		return nil
 	}
 	if !c.options.MayCreate {
@@ -161,7 +162,7 @@ func (c *Conn) checkWriteMayCreate() error {
 			return err
 		}
 	}
-	return manifest.CheckNotHalfRestored(vfs.At(vfs.OS, key.Path))
+	return manifest.CheckNotHalfRestored(dir)
 }
 
 // checkWriteAccess returns the error of an operation on path if this process cannot create files in

@@ -44,10 +44,17 @@ func (c *Conn) updateDry(ctx context.Context, fn writeFunc) (WriteResult, error)
 	return w, show(changesOf(ctx, store, tx, sortedKeys(recorded.written)))
 }
 
-// PreviewTx shows what the commit of the open transaction would change, if a person is watching.
+// PreviewTx shows what the commit of the open transaction would change, if a person is watching. It
+// returns an error if that commit would refuse to create the database.
 func (c *Conn) PreviewTx(ctx context.Context) error {
+	if c.tx.Writes() == 0 {
+		return nil
+	}
+	if err := c.checkWriteMayCreate(); err != nil {
+		return err
+	}
 	show := c.host.Previewer(ctx)
-	if show == nil || c.tx.Writes() == 0 {
+	if show == nil {
 		return nil
 	}
 	return show(changesOf(ctx, c.store, c.tx.open, c.tx.Keys()))
