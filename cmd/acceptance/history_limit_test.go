@@ -18,8 +18,9 @@ func TestRefusalNamesTheSizeLimitOfHistory(t *testing.T) {
 		bytes int64
 		want  bool
 	}{
-		{"30d", setting.HistoryLimit, true},
-		{"30d", 1 << 20, false},
+		{"7d", setting.HistoryLimit, true},
+		{"7d", 1 << 20, false},
+		{"30d", setting.HistoryLimit, false},
 		{"0s", setting.HistoryLimit, false},
 		{"forever", setting.HistoryLimit, false},
 	} {

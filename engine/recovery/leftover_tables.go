@@ -84,7 +84,7 @@ type tableFile struct {
 // commits that man covers. It skips the files that cannot be opened as a table.
 func unlistedNewTables(dir *vfs.Dir, man, next *manifest.Manifest) (found []tableFile, err error) {
 	entries, err := dir.ReadDir(table.Dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ENOTDIR) {
 		return nil, err
 	}
 	isListed := make(map[string]bool)
@@ -104,7 +104,7 @@ func unlistedNewTables(dir *vfs.Dir, man, next *manifest.Manifest) (found []tabl
 		info := t.Info
 		t.Release()
 
-		isNewImport := info.Kind == table.KindIngest && info.Created >= man.Flushed.Stamp.Time().UnixMilli()
+		isNewImport := info.Kind == table.KindIngest && info.Created > man.Flushed.Stamp.Time().UnixMilli()
 		if isNewImport || info.MaxRev > man.Flushed.Rev {
 			found = append(found, tableFile{path, info})
 		}

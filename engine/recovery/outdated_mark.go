@@ -12,11 +12,11 @@ import (
 // scanning the log.
 
 // IsMarkOutdated reports whether acknowledged records follow the end in mark, although mark claims
-// to be exact. man is the manifest, and segmentSize is the size at which a segment is full. The
-// caller needs no lock. If the log ends where mark says, the answer takes one system call. After an
-// error it is false, and the error is left to the reads that it affects.
-func IsMarkOutdated(dir *vfs.Dir, man *manifest.Manifest, mark log.Mark, segmentSize int64) bool {
-	if !mayContinueAfter(dir, man, mark, segmentSize) {
+// to be exact. man is the manifest. The caller needs no lock. If the log ends where mark says, the
+// answer takes one system call. After an error it is false, and the error is left to the reads that
+// it affects.
+func IsMarkOutdated(dir *vfs.Dir, man *manifest.Manifest, mark log.Mark) bool {
+	if !mayContinueAfter(dir, man, mark) {
 		return false
 	}
 	firsts, _, err := log.ListSegments(dir, log.Dir)
@@ -43,10 +43,10 @@ func IsMarkOutdated(dir *vfs.Dir, man *manifest.Manifest, mark log.Mark, segment
 	return err == nil && whyUnusable == "" && latest == mark
 }
 
-// mayContinueAfter reports whether the log may have records after the end in mark. A writer begins
-// another segment if the last one is full, or before a flush, which changes the manifest.
-func mayContinueAfter(dir *vfs.Dir, man *manifest.Manifest, mark log.Mark, segmentSize int64) bool {
-	if mark.Generation != man.Generation || mark.Pos.Offset >= segmentSize {
+// mayContinueAfter reports whether the log may have records after the end in mark. The next record
+// goes to the segment that mark names, unless a flush, which changes the manifest, has ended it.
+func mayContinueAfter(dir *vfs.Dir, man *manifest.Manifest, mark log.Mark) bool {
+	if mark.Generation != man.Generation {
 		return true
 	}
 	segment, err := dir.Stat(segmentPath(log.Dir, mark.Pos.Segment))

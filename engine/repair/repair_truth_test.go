@@ -138,7 +138,7 @@ func TestPlanRepeatsPowerLoss(t *testing.T) {
 	}
 }
 
-func TestCheckRemarksOnStaleMark(t *testing.T) {
+func TestCheckReadsPastStaleMark(t *testing.T) {
 	w := newWorld(t)
 	w.write("k")
 	early := w.load(w.path, log.MarkFile)
@@ -146,7 +146,7 @@ func TestCheckRemarksOnStaleMark(t *testing.T) {
 	w.write("k")
 	w.store(w.path, log.MarkFile, early)
 	report, err := repair.Check(t.Context(), nil, w.path, false)
-	if err != nil || len(report.Remarks) != 1 || !strings.Contains(report.Remarks[0], "reads see revision 1 ") {
-		t.Errorf("Remarks = %q, %v, want one about MARK", report.Remarks, err)
+	if err != nil || report.Rev != 3 || report.Verdict != repair.VerdictClean || len(report.Remarks) != 0 {
+		t.Errorf("Check = %+v, %v, want clean at revision 3, without a remark", report, err)
 	}
 }
