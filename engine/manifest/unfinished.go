@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 
@@ -102,15 +101,3 @@ func RemoveUnfinishedData(dir *vfs.Dir) error {
 	// restore. IsHalfRestored might then mistake that restore for an interrupted first write.
 	return dir.SyncDir(".")
 }
-
-type overrideKey struct{}
-
-// WithRestoreOverride returns a context in which a write may create a database in a directory that
-// an interrupted restore has left. It is for writes that may supply all the data themselves, such
-// as an import.
-func WithRestoreOverride(ctx context.Context) context.Context {
-	return context.WithValue(ctx, overrideKey{}, true)
-}
-
-// OverridesRestore reports whether ctx comes from WithRestoreOverride.
-func OverridesRestore(ctx context.Context) bool { return ctx.Value(overrideKey{}) != nil }
