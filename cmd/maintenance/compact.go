@@ -47,7 +47,7 @@ var CompactSpec = cmdline.Spec{
 	Exits: cmdline.Exits{
 		exit.Yes:     "success",
 		exit.Busy:    "timed out waiting for the lock",
-		exit.Refused: "not confirmed, or --keep under try",
+		exit.Refused: "not confirmed",
 	},
 	Stores: cmdline.DurableStore,
 	Output: cmdline.PrintsNothing,
@@ -82,10 +82,6 @@ no longer reach the removed history. Snapshots and copies are not affected.`,
 				}
 				if err := keep.checkUnit(); err != nil {
 					return err
-				}
-				if s.TriedCopy() == session.TryCopy && !s.Settings.DryRun {
-					return exit.Refusedf("--keep is not allowed under try, where it would remove only the history of the copy").
-						WithHint("run compact by itself, after try")
 				}
 				o.Keep = &keep.span
 			}
@@ -204,6 +200,9 @@ func compact(ctx context.Context, s *session.Session, o local.CompactOptions, ke
 	}
 	if err != nil {
 		return err
+	}
+	if o.Keep != nil {
+		s.WarnIfTried("the database keeps its history")
 	}
 
 	after, err := local.InfoOf(nil, s.Path())
