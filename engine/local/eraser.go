@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/table"
@@ -13,19 +14,19 @@ import (
 	"kvsh/engine/view"
 )
 
-// An eraser copies a database without the values of some keys, for Forget. It copies the tables
-// first, where it sees all versions of a key together, and then makes the same changes to the
-// records of the log. For each version of an erasable key, newest first, the first matching row
-// applies:
+// An eraser copies a database without some values, for Forget. It copies the tables first, where
+// it sees all versions of a key together, and then makes the same changes to the records of the
+// log. For each version of a key, newest first, the first matching row applies:
 //
-//	a delete (tombstone)                        copied
-//	a value written after upTo                  copied
-//	the live value at upTo, with forgetEarlier  copied
-//	a value older than a version in the copy    dropped, and recorded as an engine.Erasure
-//	a value with an expiry                      replaced by a delete with the same revision
-//	any other value                             dropped without a trace
+//	replaced before the history begins       dropped, as a merge would do
+//	a delete (tombstone)                     copied
+//	a value that no erasureRule covers       copied
+//	the newest version, if it has an expiry  replaced by a delete with the same revision
+//	directly above a value that is copied    replaced by such a delete too
+//	any other value                          dropped
 //
-// An erasure tells readers of old revisions that the value is unknown, not absent. None is recorded
+// An erased value that is older than a version in the copy is also recorded as an engine.Erasure.
+// That tells readers of old revisions that the value is unknown, not absent. None is recorded
 // for the reserved families, which hold kvsh's own data.
 type eraser struct {
 	ctx      context.Context
@@ -33,21 +34,36 @@ type eraser struct {
 	opts     *Options
 	identity manifest.Identity
 
-	// The values that were written to erasable keys up to revision upTo are erased. The scope says
-	// whether that includes the values that are current at upTo.
-	isErasable func(family, key string) bool
-	upTo       engine.Rev
-	scope      forgetScope
+	// The rules of the notes say what is erased. For a new forget, copyDatabase makes the only note
+	// from spans.
+	spans  []engine.Span
+	notes  []forgetNote
+	bounds ruleBounds
+	rules  map[keyHash][]*erasureRule
 
-	// copyTables makes these decisions, and copyRecords follows them. Both maps lead from an
-	// internal key (the column family, NUL and the key) to the revision of a write.
-	keptValues    map[string]engine.Rev // the current values that forgetEarlier keeps
-	expiredWrites map[string]engine.Rev // the last writes that have an expiry, and become deletes
+	// deletes are the erased writes that become deletes. copyTables decides that, and copyRecords
+	// follows it.
+	deletes map[writeID]bool
 
 	// These findings go into the manifest of the copy.
 	erasures       []engine.Erasure
 	hasPlaceholder bool // whether a copied record is a placeholder for one that a repair lost
 }
+
+// A writeID identifies a write by its internal key (the column family, NUL and the key) and its
+// revision.
+type writeID struct {
+	ikey string
+	rev  engine.Rev
+}
+
+// ruleBounds says which bounds of an erasureRule apply to a database.
+type ruleBounds int
+
+const (
+	byRevision ruleBounds = iota // the database has the same commits as the one that made the rule
+	byStamp                      // its revisions may mean other commits
+)
 
 // copyDatabase copies the tables and the log of old to e.dir. It returns the manifest of the copy,
 // which the caller must write.
@@ -63,6 +79,12 @@ func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) 
 		return nil, err
 	}
 	defer base.Release()
+
+	if len(e.spans) > 0 {
+		e.notes = []forgetNote{newNote(e.identity.ID, e.spans, end.Rev, end.Stamp, e.opts.now())}
+	}
+	e.indexRules()
+	e.deletes = make(map[writeID]bool)
 
 	if err := manifest.MakeFolders(e.dir, table.Dir, log.HistoryDir); err != nil {
 		return nil, err
@@ -93,11 +115,62 @@ func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) 
 	return man, err
 }
 
-// erases reports whether the value that revision at wrote to a key must be erased.
-func (e *eraser) erases(ikey []byte, at engine.Rev) bool {
-	family, key := table.SplitKey(ikey)
-	isCovered := at <= e.upTo && e.isErasable(string(family), string(key))
-	return isCovered && at != e.keptValues[string(ikey)]
+// indexRules fills e.rules with the rules of e.notes.
+func (e *eraser) indexRules() {
+	e.rules = make(map[keyHash][]*erasureRule)
+	for _, note := range e.notes {
+		for i := range note.rules {
+			rule := &note.rules[i]
+			e.rules[rule.key] = append(e.rules[rule.key], rule)
+		}
+	}
+}
+
+// keyRules are the rules that concern one stored key.
+type keyRules struct {
+	own       []*erasureRule
+	contested []*erasureRule // if the key holds a sync conflict, the rules of the contested key
+}
+
+func (e *eraser) rulesOf(family, key []byte) keyRules {
+	rules := keyRules{own: e.rules[hashKey(string(family), string(key))]}
+	if string(family) == history.ConflictFamily {
+		if hash, ok := parseKeyHash(history.ConflictHashIn(string(key))); ok {
+			rules.contested = e.rules[hash]
+		}
+	}
+	return rules
+}
+
+// erases reports whether the value that a commit wrote to a key with these rules must be erased.
+func (e *eraser) erases(rules keyRules, rev engine.Rev, stamp engine.Stamp) bool {
+	for _, r := range rules.own {
+		if e.bounds.isWithin(r, rev, stamp) && !e.bounds.isKept(r, rev, stamp) {
+			return true
+		}
+	}
+	for _, r := range rules.contested {
+		if r.isWholePast() && e.bounds.isWithin(r, rev, stamp) {
+			return true
+		}
+	}
+	return false
+}
+
+// isWithin reports whether a commit is between the first and the last one of a rule.
+func (b ruleBounds) isWithin(r *erasureRule, rev engine.Rev, stamp engine.Stamp) bool {
+	if b == byStamp {
+		return r.firstStamp <= stamp && stamp <= r.lastStamp
+	}
+	return r.first <= rev && rev <= r.last
+}
+
+// isKept reports whether a commit wrote the value that a rule keeps.
+func (b ruleBounds) isKept(r *erasureRule, rev engine.Rev, stamp engine.Stamp) bool {
+	if b == byStamp {
+		return r.keep != 0 && stamp == r.keepStamp
+	}
+	return r.keep != 0 && rev == r.keep
 }
 
 // copyTables writes the versions in the old tables and in the tail of the log to one sorted run of
@@ -110,7 +183,7 @@ func (e *eraser) copyTables(base *view.Base, at engine.Rev) ([]manifest.TableLin
 	w := manifest.RunWriter{Dir: e.dir, Database: e.identity.ID, Kind: table.KindMerge, Created: e.opts.now(), Run: 1}
 	defer w.Close()
 
-	copier := versionCopier{eraser: e, out: &w}
+	copier := versionCopier{eraser: e, out: &w, beginning: base.Man.FirstReadable()}
 	if err := table.Each(e.ctx, table.Merge(sources, false), copier.add); err != nil {
 		return nil, err
 	}
@@ -124,65 +197,95 @@ func (e *eraser) copyTables(base *view.Base, at engine.Rev) ([]manifest.TableLin
 // and newest first within a key.
 type versionCopier struct {
 	*eraser
-	out *manifest.RunWriter
+	out       *manifest.RunWriter
+	beginning engine.Rev // the oldest revision that can be read
 
-	previousRev    engine.Rev // the revision of the version that arrived last
-	lastCopiedKey  []byte     // the key of the version that was written last
-	lastCurrentKey []byte     // the last key whose current version keepIfCurrent has seen
+	// The remaining fields describe the key of the version that arrived last.
+	key         []byte
+	keyRules    keyRules
+	previousRev engine.Rev // the revision of that version, or noNewerVersion
+	hasCopied   bool       // whether the copy has a version of the key
+	recorded    int        // the number of its erasures since the last value that was copied
+
+	// standIn is the delete that replaces that version if it was dropped, and if the next older
+	// version turns out to be a value that stays. Otherwise it is nil.
+	standIn *table.Version
 }
+
+// noNewerVersion is the previousRev of the newest version of a key.
+const noNewerVersion = engine.Newest
 
 // add copies a version, drops it, or replaces it with a delete.
 func (c *versionCopier) add(v *table.Version) error {
-	newerRev := c.previousRev
-	c.previousRev = v.Rev
-	if c.scope == forgetEarlier {
-		c.keepIfCurrent(v)
+	if !bytes.Equal(v.Key, c.key) {
+		c.beginKey(v.Key)
 	}
-	if v.Deleted || !c.erases(v.Key, v.Rev) {
+	newerRev, standIn := c.previousRev, c.standIn
+	c.previousRev, c.standIn = v.Rev, nil
+	if len(c.spans) > 0 {
+		for _, rule := range c.keyRules.own {
+			rule.observe(v.Rev, v.Stamp)
+		}
+	}
+
+	if newerRev <= c.beginning {
+		return nil
+	}
+	if v.Deleted {
 		return c.write(v)
 	}
+	if c.erases(c.keyRules, v.Rev, v.Stamp) {
+		return c.erase(v, newerRev)
+	}
+	if standIn != nil {
+		if err := c.writeDelete(standIn); err != nil {
+			return err
+		}
+	}
+	c.recorded = 0
+	return c.write(v)
+}
 
-	hasNewerVersion := bytes.Equal(v.Key, c.lastCopiedKey)
-	if hasNewerVersion {
+func (c *versionCopier) beginKey(ikey []byte) {
+	c.key = append(c.key[:0], ikey...)
+	c.keyRules = c.rulesOf(table.SplitKey(ikey))
+	c.previousRev, c.hasCopied, c.recorded, c.standIn = noNewerVersion, false, 0, nil
+}
+
+// erase drops a value, or replaces it with a delete. newerRev is the revision that has replaced it.
+func (c *versionCopier) erase(v *table.Version, newerRev engine.Rev) error {
+	// The delete keeps the revision and the stamp of the write, because a delete with a new stamp
+	// would win over the later writes of other copies of the database.
+	standIn := &table.Version{Key: c.key, Rev: v.Rev, Stamp: v.Stamp, Origin: v.Origin, Deleted: true}
+	if c.hasCopied {
 		c.recordErasure(v, newerRev)
-		return nil
+	} else if v.Expires != 0 {
+		// The key ends by expiry and not by a delete. Other copies may have an earlier value, so
+		// they must still learn that the key is gone.
+		return c.writeDelete(standIn)
 	}
-	if v.Expires == 0 {
-		// The caller has not deleted the key, so even its name is erased.
-		return nil
-	}
+	c.standIn = standIn
+	return nil
+}
 
-	// The key ends by expiry and not by a delete. Other copies of the database may have an earlier
-	// value, so they must still learn that the key is gone. The delete keeps the revision and the
-	// stamp of the write, because a delete with a new stamp would win over their later writes.
-	c.expiredWrites[string(v.Key)] = v.Rev
-	return c.write(&table.Version{Key: v.Key, Rev: v.Rev, Stamp: v.Stamp, Origin: v.Origin, Deleted: true})
+// writeDelete writes a delete in place of an erased value.
+func (c *versionCopier) writeDelete(v *table.Version) error {
+	c.deletes[writeID{string(v.Key), v.Rev}] = true
+	return c.write(v)
 }
 
 func (c *versionCopier) write(v *table.Version) error {
-	c.lastCopiedKey = append(c.lastCopiedKey[:0], v.Key...)
+	c.hasCopied = true
 	return c.out.Add(v)
 }
 
-// keepIfCurrent adds v to keptValues if it is the version of an erasable key at upTo, and is live.
-func (c *versionCopier) keepIfCurrent(v *table.Version) {
-	isOlder := bytes.Equal(v.Key, c.lastCurrentKey)
-	if isOlder || !c.erases(v.Key, v.Rev) {
-		return
-	}
-	c.lastCurrentKey = append(c.lastCurrentKey[:0], v.Key...)
-	if v.Live(c.opts.now().UnixMilli()) {
-		c.keptValues[string(v.Key)] = v.Rev
-	}
-}
-
-// maxErasures is how many erased values of a key are recorded one by one. The last entry also
-// covers all earlier values.
+// maxErasures is how many erased values of a key in a row are recorded one by one. The last entry
+// also covers the earlier values of the row.
 const maxErasures = 8
 
-// recordErasure adds an erased version to e.erasures. end is the revision of the next newer
+// recordErasure adds an erased version to c.erasures. end is the revision of the next newer
 // version.
-func (e *eraser) recordErasure(v *table.Version, end engine.Rev) {
+func (c *versionCopier) recordErasure(v *table.Version, end engine.Rev) {
 	family, key := table.SplitKey(v.Key)
 	erasure := engine.Erasure{Family: string(family), Key: string(key), First: v.Rev, Last: v.Rev, End: end}
 	if engine.IsReserved(erasure.Family) {
@@ -190,13 +293,12 @@ func (e *eraser) recordErasure(v *table.Version, end engine.Rev) {
 	}
 
 	// The erasures of a key are consecutive and newest first, so the last entry is its oldest.
-	n := len(e.erasures)
-	isKeyAtLimit := n >= maxErasures && e.erasures[n-maxErasures].Key == erasure.Key
-	if isKeyAtLimit {
-		e.erasures[n-1].First = v.Rev
-	} else {
-		e.erasures = append(e.erasures, erasure)
+	if c.recorded == maxErasures {
+		c.erasures[len(c.erasures)-1].First = v.Rev
+		return
 	}
+	c.erasures = append(c.erasures, erasure)
+	c.recorded++
 }
 
 // copyRecords copies the records of the history without the values of the forgotten keys, and
@@ -238,15 +340,14 @@ func (e *eraser) copyRecords(from *DB, man *manifest.Manifest) error {
 }
 
 // appendSurvivors appends the operations of r to ops, without the erased values. A write in
-// expiredWrites becomes a delete.
+// e.deletes becomes a delete.
 func (e *eraser) appendSurvivors(ops []log.Operation, r *log.Record) ([]log.Operation, error) {
 	err := r.Each(func(op *log.Operation) error {
-		ikey := table.AppendKey(nil, op.Family, op.Key)
 		hasValue := op.Op != log.OpIngest && op.Op != log.OpDelete
 		switch {
-		case !hasValue || !e.erases(ikey, r.Rev):
+		case !hasValue || !e.erases(e.rulesOf(op.Family, op.Key), r.Rev, r.Stamp):
 			ops = append(ops, *op)
-		case e.expiredWrites[string(ikey)] == r.Rev:
+		case e.deletes[writeID{string(table.AppendKey(nil, op.Family, op.Key)), r.Rev}]:
 			ops = append(ops, log.Operation{Op: log.OpDelete, Family: op.Family, Key: op.Key})
 		}
 		return nil

@@ -173,10 +173,11 @@ func accountsFor(newer, older engine.Tx) (bool, error) {
 }
 
 // isOldNameOf reports whether name is one that backup.Replace gives to a database that it has
-// replaced. For example, a.kv becomes a-old-20260102T150405Z.kv.
+// replaced. For example, a.kv becomes a-old-20260102T150405Z.kv. The suffix repeats if that
+// database is replaced in turn.
 func isOldNameOf(database, name string) bool {
 	ext := filepath.Ext(database)
 	suffix, hasStem := strings.CutPrefix(name, strings.TrimSuffix(database, ext))
 	suffix, hasExt := strings.CutSuffix(suffix, ext)
-	return hasStem && hasExt && regexp.MustCompile(`^-old-\d{8}T\d{6}Z(-\d+)?$`).MatchString(suffix)
+	return hasStem && hasExt && regexp.MustCompile(`^(-old-\d{8}T\d{6}Z(-\d+)?)+$`).MatchString(suffix)
 }
