@@ -51,6 +51,10 @@ func (r *replacement) inheritModeAndLocks(ctx context.Context) (release func(), 
 	if err := addMissingLocks(r.old, r.fresh, linkIfSupported); err != nil {
 		return nil, abort(err)
 	}
+	// The folder also has records that must survive a power failure, such as the notes of forget.
+	if err := errors.Join(r.fresh.SyncDir(manifest.LocksDir), r.fresh.SyncDir(".")); err != nil {
+		return nil, abort(err)
+	}
 	return release, nil
 }
 

@@ -39,7 +39,7 @@ type eraser struct {
 	spans  []engine.Span
 	notes  []forgetNote
 	bounds ruleBounds
-	rules  map[keyHash][]*erasureRule
+	rules  map[keyHash][]activeRule
 
 	// deletes are the erased writes that become deletes. copyTables decides that, and copyRecords
 	// follows it.
@@ -81,7 +81,7 @@ func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) 
 	defer base.Release()
 
 	if len(e.spans) > 0 {
-		e.notes = []forgetNote{newNote(e.identity.ID, e.spans, end.Rev, end.Stamp, e.opts.now())}
+		e.notes = []forgetNote{newNote(base.Man, end, e.spans, e.opts.now())}
 	}
 	e.indexRules()
 	e.deletes = make(map[writeID]bool)
@@ -117,19 +117,23 @@ func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) 
 
 // indexRules fills e.rules with the rules of e.notes.
 func (e *eraser) indexRules() {
-	e.rules = make(map[keyHash][]*erasureRule)
-	for _, note := range e.notes {
+	e.rules = make(map[keyHash][]activeRule)
+	for n := range e.notes {
+		note := &e.notes[n]
+		if note.isVoid {
+			continue
+		}
 		for i := range note.rules {
 			rule := &note.rules[i]
-			e.rules[rule.key] = append(e.rules[rule.key], rule)
+			e.rules[rule.key] = append(e.rules[rule.key], activeRule{rule, note, e.bounds})
 		}
 	}
 }
 
 // keyRules are the rules that concern one stored key.
 type keyRules struct {
-	own       []*erasureRule
-	contested []*erasureRule // if the key holds a sync conflict, the rules of the contested key
+	own       []activeRule
+	contested []activeRule // if the key holds a sync conflict, the rules of the contested key
 }
 
 func (e *eraser) rulesOf(family, key []byte) keyRules {
@@ -145,32 +149,45 @@ func (e *eraser) rulesOf(family, key []byte) keyRules {
 // erases reports whether the value that a commit wrote to a key with these rules must be erased.
 func (e *eraser) erases(rules keyRules, rev engine.Rev, stamp engine.Stamp) bool {
 	for _, r := range rules.own {
-		if e.bounds.isWithin(r, rev, stamp) && !e.bounds.isKept(r, rev, stamp) {
+		if r.isWithin(rev, stamp) && !r.isKept(rev, stamp) {
 			return true
 		}
 	}
 	for _, r := range rules.contested {
-		if r.isWholePast() && e.bounds.isWithin(r, rev, stamp) {
+		if r.isWholePast() && r.isWithin(rev, stamp) {
 			return true
 		}
 	}
 	return false
 }
 
-// isWithin reports whether a commit is between the first and the last one of a rule.
-func (b ruleBounds) isWithin(r *erasureRule, rev engine.Rev, stamp engine.Stamp) bool {
-	if b == byStamp {
-		return r.firstStamp <= stamp && stamp <= r.lastStamp
-	}
-	return r.first <= rev && rev <= r.last
+// An activeRule is a rule as an eraser applies it.
+type activeRule struct {
+	*erasureRule
+	note   *forgetNote
+	bounds ruleBounds
 }
 
-// isKept reports whether a commit wrote the value that a rule keeps.
-func (b ruleBounds) isKept(r *erasureRule, rev engine.Rev, stamp engine.Stamp) bool {
-	if b == byStamp {
-		return r.keep != 0 && stamp == r.keepStamp
+// isWithin reports whether a commit is between the first and the last one of the rule.
+func (r activeRule) isWithin(rev engine.Rev, stamp engine.Stamp) bool {
+	isWithinRevs := r.first <= rev && rev <= r.last
+	if r.bounds == byRevision {
+		return isWithinRevs
 	}
-	return r.keep != 0 && rev == r.keep
+
+	// If the rule ends before the history of its database began, that database may have lacked the
+	// next write of the key. Then lastStamp is too late, and the revisions have to decide as well.
+	isWithinStamps := r.firstStamp <= stamp && stamp <= r.lastStamp
+	return isWithinStamps && (isWithinRevs || r.last >= r.note.beginning)
+}
+
+// isKept reports whether a commit wrote the value that the rule keeps. The rule has no stamp for
+// that value if its database no longer had it.
+func (r activeRule) isKept(rev engine.Rev, stamp engine.Stamp) bool {
+	if r.bounds == byStamp && r.keepStamp != 0 {
+		return stamp == r.keepStamp
+	}
+	return rev == r.keep
 }
 
 // copyTables writes the versions in the old tables and in the tail of the log to one sorted run of

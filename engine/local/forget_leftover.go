@@ -87,6 +87,10 @@ func OldCopies(path string, o Options) ([]string, error) {
 func oldNamesOf(fsys vfs.FS, path string) (paths []string, _ error) {
 	parent := ospath.Dir(path)
 	entries, err := fsys.ReadDir(parent)
+	if errors.Is(err, fs.ErrPermission) {
+		// Whoever may not read the directory cannot have replaced a database in it either.
+		return nil, nil
+	}
 	for _, e := range entries {
 		if e.IsDir() && isOldNameOf(filepath.Base(path), e.Name()) {
 			paths = append(paths, ospath.Join(parent, e.Name()))

@@ -14,6 +14,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
@@ -30,7 +31,8 @@ import (
 // The file is notesMagic, the notes, and the CRC-32 (IEEE) of both in 4 bytes, little-endian. The
 // numbers of a note are unsigned varints:
 //
-//	note  ID of the database (16 bytes), id, time in Unix seconds, number of rules, the rules
+//	note  ID of the database (16 bytes), id, time in Unix seconds, rev, stamp, beginning, number
+//	      of rules, the rules
 //	rule  keyHash (16 bytes), first, last, keep, firstStamp, lastStamp, keepStamp
 const (
 	notesFile  = manifest.LocksDir + "/.forgotten"
@@ -46,9 +48,19 @@ type forgetNote struct {
 	id       noteID
 	time     time.Time
 	rules    []erasureRule
+
+	// rev and stamp identify the newest commit at the time of the forget.
+	rev   engine.Rev
+	stamp engine.Stamp
+
+	// beginning is the oldest revision that the database could read then.
+	beginning engine.Rev
+
+	// isVoid makes an eraser skip the rules. It is not stored; see receiver.markVoidNotes.
+	isVoid bool
 }
 
-// A noteID is the random name of a note. Its highest bit is set, and the next one is not, so that
+// A noteID is the random name of a note. It is odd, and its two highest bits are 1 and 0, so that
 // an answer of a receiver can hold it in place of a revision.
 type noteID uint64
 
@@ -86,15 +98,18 @@ type erasureRule struct {
 // isWholePast reports whether the rule covers all values up to its end, and the sync conflicts.
 func (r *erasureRule) isWholePast() bool { return r.first == 0 }
 
-// newNote returns the note for a forget of spans in a database whose newest commit has the given
-// revision and stamp. The eraser completes the stamps of its rules, see erasureRule.observe.
-func newNote(database [16]byte, spans []engine.Span, newest engine.Rev, stamp engine.Stamp, now time.Time) forgetNote {
-	note := forgetNote{database: database, id: noNote | noteID(rand.Uint64()>>2) | 1, time: now}
+// newNote returns the note for a forget of spans in a database whose log ends at end. The eraser
+// completes the stamps of its rules; see erasureRule.observe.
+func newNote(man *manifest.Manifest, end log.Position, spans []engine.Span, now time.Time) forgetNote {
+	note := forgetNote{
+		database: man.Ident.ID, id: noNote | noteID(rand.Uint64()>>2) | 1, time: now,
+		rev: end.Rev, stamp: end.Stamp, beginning: man.FirstReadable(),
+	}
 	for _, span := range spans {
-		rule := erasureRule{key: hashKey(span.Family, span.Key), first: span.First, last: min(span.Last, newest), keep: span.Keep}
+		rule := erasureRule{key: hashKey(span.Family, span.Key), first: span.First, last: min(span.Last, end.Rev), keep: span.Keep}
 		if rule.isWholePast() {
 			// The rule ends just before the next commit.
-			rule.lastStamp = stamp.Next(now) - 1
+			rule.lastStamp = end.Stamp.Next(now) - 1
 		}
 		note.rules = append(note.rules, rule)
 	}
@@ -145,7 +160,7 @@ func mergeNotes(own, added []forgetNote, now time.Time) []forgetNote {
 	return append(merged, added...)
 }
 
-var errDamagedNotes = errors.New("the list of forgets for the replicas is damaged")
+var errDamagedNotes = errors.New("this list of forgets for the replicas is damaged")
 
 // readNotes returns the notes of the database in dir.
 func readNotes(dir *vfs.Dir) ([]forgetNote, error) {
@@ -184,7 +199,8 @@ func encodeNotes(notes []forgetNote) []byte {
 	}
 	for _, note := range notes {
 		b = append(b, note.database[:]...)
-		add(uint64(note.id), uint64(note.time.Unix()), uint64(len(note.rules)))
+		add(uint64(note.id), uint64(note.time.Unix()))
+		add(uint64(note.rev), uint64(note.stamp), uint64(note.beginning), uint64(len(note.rules)))
 		for _, r := range note.rules {
 			b = append(b, r.key[:]...)
 			add(uint64(r.first), uint64(r.last), uint64(r.keep))
@@ -207,6 +223,7 @@ func decodeNotes(content []byte) (notes []forgetNote, ok bool) {
 	in := noteDecoder{rest: content[len(notesMagic):sumAt]}
 	for len(in.rest) > 0 {
 		note := forgetNote{database: in.id(), id: noteID(in.number()), time: time.Unix(int64(in.number()), 0)}
+		note.rev, note.stamp, note.beginning = engine.Rev(in.number()), engine.Stamp(in.number()), engine.Rev(in.number())
 		for count := in.number(); count > 0 && !in.hasFailed; count-- {
 			r := erasureRule{key: in.id()}
 			r.first, r.last, r.keep = engine.Rev(in.number()), engine.Rev(in.number()), engine.Rev(in.number())

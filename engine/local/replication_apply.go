@@ -65,7 +65,7 @@ func (a *applier) applyUpTo(ctx context.Context, goal engine.Rev) error {
 	}()
 
 	hasEnded := false
-	for a.newest < goal {
+	for a.stream.last.rev < goal {
 		kind, content, err := a.stream.readPart()
 		if err != nil {
 			return a.commitAndFail(ctx, err)

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -27,6 +28,9 @@ type streamReader struct {
 	databaseID   [16]byte
 	readsAnswers bool // whether the sender listens to the receiver
 
+	// notes are the sender's forgets. readStart sets them.
+	notes []forgetNote
+
 	// last is the newest commit that has arrived completely. At first, it is the commit after which
 	// the stream starts.
 	last commitID
@@ -42,23 +46,41 @@ func openStream(in io.Reader) (*streamReader, error) {
 	if err != nil || !bytes.HasPrefix(header, []byte(streamMagic)) {
 		return nil, ErrStream
 	}
-	if header[headerVersionAt] != streamVersion {
+	version, readsAnswers := header[headerVersionAt], header[headerAnswersAt] == 1
+	if version != streamVersion && version != versionWithoutNotes {
 		return nil, fmt.Errorf("the input: %w", engine.ErrNewer)
+	}
+	if version == versionWithoutNotes && readsAnswers {
+		return nil, errors.New("the sender runs kvsh 1.x, and must be upgraded")
 	}
 
 	return &streamReader{
 		in:           buffered,
 		sum:          crc32.ChecksumIEEE(header),
 		databaseID:   [16]byte(header[headerIDAt:]),
-		readsAnswers: header[headerAnswersAt] == 1,
+		readsAnswers: readsAnswers,
 	}, nil
 }
 
-// readStart reads the first part. It sets r.last, and returns the sender's newest revision.
+// readStart reads the parts up to the start. It sets r.notes and r.last, and returns the sender's
+// newest revision.
 func (r *streamReader) readStart() (senderNewest engine.Rev, err error) {
+	var encodedNotes []byte
 	kind, content, err := r.readPart()
+	for err == nil && kind == partNotes {
+		encodedNotes = append(encodedNotes, content...)
+		kind, content, err = r.readPart()
+	}
 	if err != nil {
 		return 0, err
+	}
+
+	if len(encodedNotes) > 0 {
+		notes, ok := decodeNotes(encodedNotes)
+		if !ok {
+			return 0, ErrStream
+		}
+		r.notes = notes
 	}
 	if kind != partStart || len(content) != startSize {
 		return 0, ErrStream

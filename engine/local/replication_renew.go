@@ -39,6 +39,21 @@ func replicaIDAt(man *manifest.Manifest, rev engine.Rev) string {
 	return fmt.Sprintf("%x.%x.%d", man.Ident.ID, man.Ident.Copy, rev)
 }
 
+// isReplicaAt reports whether id is the replicaIDAt of a copy, or of one that it has succeeded in a
+// forget. These share the upper half of the copy ID.
+func isReplicaAt(id string, man *manifest.Manifest, rev engine.Rev) bool {
+	var (
+		database []byte
+		named    manifest.Identity
+		namedRev engine.Rev
+	)
+	if _, err := fmt.Sscanf(id, "%x.%x.%d", &database, &named.Copy, &namedRev); err != nil {
+		return false
+	}
+	copy(named.ID[:], database)
+	return named.Source() == man.Ident.Source() && namedRev == rev
+}
+
 // isMerelyBehind reports whether a snapshot comes from the same sender as the replica old. If so,
 // that sender has normally only moved on since. A sender is identified by its copy ID, which a
 // restore or a repair changes, and by the place of its directory, which cp changes. After such a
@@ -111,7 +126,7 @@ func (r *renewal) isDisposable(fsys vfs.FS, path, behindID string) bool {
 	}
 
 	info, err := InfoOf(fsys, path)
-	return err == nil && replicaIDAt(man, info.Rev) == behindID
+	return err == nil && isReplicaAt(behindID, man, info.Rev)
 }
 
 // isSuperseded opens the replicas at two paths, and reports whether newer accounts for every key of

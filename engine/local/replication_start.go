@@ -2,6 +2,7 @@ package local
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -25,8 +26,17 @@ import (
 
 // writeStart writes where the stream starts, and the snapshot if the receiver has no copy that the
 // history can continue. It returns the revision after which the transactions must follow, and the
-// sender's newest revision.
-func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev) (after, newest engine.Rev, err error) {
+// sender's newest revision. The receiver has repeated the forgets up to receiverNote.
+func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev, receiverNote noteID) (after, newest engine.Rev, err error) {
+	// Read the notes before the state. A new copy must not get the note of a forget that its
+	// snapshot does not reflect.
+	notes, err := readNotes(s.db.dir)
+	if errors.Is(err, errDamagedNotes) {
+		return 0, 0, fmt.Errorf("%w; remove it, and repeat any forget that a replica has missed", err)
+	}
+	if err != nil && !s.db.isSnapshot() {
+		return 0, 0, err
+	}
 	base, end, err := s.db.pinNewest()
 	if err != nil {
 		return 0, 0, err
@@ -42,6 +52,12 @@ func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev) (after,
 	after = s.earliestStart(ctx, base, receiverRev, newest)
 	after = s.startBeyondGaps(base, gaps, after, receiverRev, newest)
 
+	if !needsSnapshot(receiverRev, after) {
+		notes = notesAfter(notes, receiverNote)
+	}
+	if err := s.writeNotes(notes); err != nil {
+		return 0, 0, err
+	}
 	start, err := s.announceStart(ctx, base, after, newest)
 	if err != nil {
 		return 0, 0, err
@@ -58,6 +74,20 @@ func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev) (after,
 
 	// An empty part ends the snapshot.
 	return after, newest, s.writePart(partSnapshot, nil)
+}
+
+// writeNotes writes the parts with the notes of forgets, if there are any.
+func (s *sender) writeNotes(notes []forgetNote) error {
+	s.hasSentNotes = len(notes) > 0
+	if !s.hasSentNotes {
+		return nil
+	}
+	for piece := range slices.Chunk(encodeNotes(notes), s.db.opts.sizes.sendPart) {
+		if err := s.writePart(partNotes, piece); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // needsSnapshot reports whether a receiver lacks the state at which the stream starts.

@@ -49,6 +49,47 @@ func TestKillSend(t *testing.T) {
 	t.Logf("%d kills, %d transactions", kills, revisions)
 }
 
+// TestKillSendAfterForget: if either end is killed while a replica repeats a forget, the next send
+// completes it. Then no file of the replica or of its old replica has the value, and another key
+// still has its history.
+func TestKillSendAfterForget(t *testing.T) {
+	testenv.Slow(t)
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
+		from, to := newDB(t), newDB(t)
+		var records strings.Builder
+		for i := range 10_000 {
+			fmt.Fprintf(&records, "k%d\t%s\n", i, text(r, 50))
+		}
+		from.must(t, "", "set", "rent", "1200")
+		from.must(t, records.String(), "import", "--format", "tsv")
+		from.must(t, "", "set", "rent", "1250")
+
+		for i := range killsPerCopy {
+			token := fmt.Sprintf("token-%d-%016x", i, r.Uint64())
+			from.must(t, "", "set", "token", token)
+			receive := []string{"send", "--", program, "-d", string(to), "receive"}
+			from.must(t, "", receive...)
+			if i%5 == 0 {
+				from.must(t, "", append(receive, "--replace")...)
+			}
+			from.must(t, "", "-y", "forget", "token")
+			from.killSend(t, r, to)
+			from.must(t, "", receive...)
+
+			err := filepath.WalkDir(filepath.Dir(string(to)), func(path string, _ os.DirEntry, err error) error {
+				if content, _ := os.ReadFile(path); bytes.Contains(content, []byte(token)) {
+					t.Errorf("%s still has the token", path)
+				}
+				return err
+			})
+			if got := to.must(t, "", "-q", "get", "--at", "1", "rent"); err != nil || strings.TrimSpace(got) != "1200" {
+				t.Fatalf("the first rent is %q, %v, want 1200", got, err)
+			}
+		}
+		to.must(t, "", "check")
+	})
+}
+
 // writeAll writes in every way until stop is closed, and returns the number of transactions.
 func (d db) writeAll(t *testing.T, r *rand.Rand, stop chan struct{}) (n int) {
 	var records strings.Builder

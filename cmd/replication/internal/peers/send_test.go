@@ -15,7 +15,7 @@ import (
 func TestSendToAProgramThatExits(t *testing.T) {
 	db, _ := newDatabase(t, "a")
 	for script, want := range map[string]int{"exit 0": exit.IO, "exit 9": 9} {
-		rev, err := newDialer().Send(t.Context(), db, []string{"sh", "-c", script}, false)
+		rev, err := newDialer().Send(t.Context(), db, Replica{Program: []string{"sh", "-c", script}}, false)
 		if rev != 0 || exit.Status(err) != want {
 			t.Errorf("Send to %q = %d, %v, want exit status %d", script, rev, err, want)
 		}
@@ -26,7 +26,7 @@ func TestSendToAProgramThatExits(t *testing.T) {
 func TestSendReportsTheCause(t *testing.T) {
 	db, _ := newDatabase(t, "a")
 	send := func(ctx context.Context, script string, follow bool) error {
-		_, err := newDialer().Send(ctx, db, []string{"sh", "-c", script}, follow)
+		_, err := newDialer().Send(ctx, db, Replica{Program: []string{"sh", "-c", script}}, follow)
 		return err
 	}
 
@@ -56,7 +56,7 @@ func TestSendEndsIfKeepGrows(t *testing.T) {
 	db, _ := newDatabase(t, "a")
 	d := newDialer()
 	d.Runner = keepRaiser{d.Runner, db}
-	_, err := d.Send(t.Context(), db, []string{"sh", "-c", "cat >/dev/null"}, true)
+	_, err := d.Send(t.Context(), db, Replica{Program: []string{"sh", "-c", "cat >/dev/null"}}, true)
 	if !errors.Is(err, ErrKeepChanged) {
 		t.Errorf("Send = %v, want ErrKeepChanged", err)
 	}
