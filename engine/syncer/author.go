@@ -79,7 +79,7 @@ func originalAuthor(c *engine.Commit) string {
 // unknownAuthorRev.
 //
 // Usually that commit wrote the value. But if a merge brings the value that a store already has, it
-// writes only the metadata, and the commit of the value belongs to an earlier write.
+// may write only the metadata, and the commit of the value then belongs to an earlier write.
 func findAuthorRev(tx engine.Tx, k *keyState) engine.Rev {
 	isMergedWithValue := k.metadataRev == k.rev
 	if k.noValue || k.latest.isSourceOf(k.version) || isMergedWithValue {

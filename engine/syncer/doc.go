@@ -42,6 +42,10 @@
 // (update_metadata.go, item.go). A key that is missing without a tombstone was destroyed, not
 // deleted, and the other copies send it again.
 //
+// A write that wins is applied even if the store has the same value, so that programs there see it.
+// The exception is data that two copies have stored independently and find equal in a comparison of
+// all keys. A [Rewriter] makes writes that lose to every concurrent one.
+//
 // The metadata also has a version vector (vector.go), which tells whether one writer had seen
 // another write. If a write loses to a concurrent one (conflict_detection.go), the merge (merge.go,
 // merge_conflicts.go) records a [Conflict] in the family .conflicts.

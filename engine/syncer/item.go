@@ -88,6 +88,11 @@ type item struct {
 	noValue bool   // the sender has no value for the write: it is a tombstone, or the value has expired and was dropped
 	author  string // empty if unknown
 
+	// isEvent means that the receiver must write the value even if it has an equal one, because the
+	// write itself matters, as when a job is queued again. The sender sets it unless it has merged
+	// the write without writing the value, and a full comparison clears it.
+	isEvent bool
+
 	authorRev engine.Rev // the revision whose commit names the author; never sent. See findAuthorRev
 }
 

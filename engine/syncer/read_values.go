@@ -153,6 +153,7 @@ func (s *storeEnd) itemOf(tx engine.Tx, k *keyState) item {
 	}
 
 	write.authorRev = findAuthorRev(tx, k)
+	write.isEvent = write.authorRev == k.rev
 	// At the start of the round, a scan of the log has noted who last wrote each recent key.
 	isCoveredByLogScan := write.authorRev == k.rev && k.rev <= s.reportedUpTo
 	if isCoveredByLogScan {
