@@ -71,15 +71,20 @@ func OldCopies(path string, o Options) ([]string, error) {
 	}
 
 	// A forget in an old copy has a leftover of its own.
-	var leftovers []string
+	leftoverIDs := make(map[string]string)
 	for _, successor := range append([]string{path}, named...) {
 		if id, err := vfs.ReadFrom(vfs.At(fsys, successor), leftoverFile, 0); err == nil {
-			leftovers = append(leftovers, string(id))
+			leftoverIDs[filepath.Base(successor)] = string(id)
 		}
 	}
 	return slices.DeleteFunc(named, func(old string) bool {
 		dir := vfs.At(fsys, old)
-		return !hasDataFiles(dir) || slices.ContainsFunc(leftovers, func(id string) bool { return isLeftover(dir, id) })
+		for successor, id := range leftoverIDs {
+			if isOldNameOf(successor, filepath.Base(old)) && isLeftover(dir, id) {
+				return true
+			}
+		}
+		return !hasDataFiles(dir)
 	}), nil
 }
 

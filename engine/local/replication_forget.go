@@ -243,13 +243,20 @@ func (r *receiver) forgetInOldCopies(ctx context.Context) (firstErr error) {
 // none for an unrelated database, which receive --replace may have moved aside.
 func (r *receiver) forgetterOfOld(path string, notes []forgetNote) (*forgetter, error) {
 	dir := vfs.At(vfs.OrOS(r.opts.FS), path)
-	man, err := manifest.Find(dir)
-	if err != nil {
-		return nil, err
-	}
+	f := &forgetter{path: path, opts: r.opts, bounds: byStamp}
 	own, err := readOwnNotes(dir)
 	if err != nil {
 		return nil, err
 	}
-	return &forgetter{path: path, opts: r.opts, repeated: missingNotes(man.Ident.ID, notes, own), bounds: byStamp}, nil
+	// A damaged copy is no obstacle if it has been through all forgets.
+	if !slices.ContainsFunc(notes, func(n forgetNote) bool { return !hasNote(own, n.id) }) {
+		return f, nil
+	}
+
+	man, err := manifest.Find(dir)
+	if err != nil {
+		return nil, err
+	}
+	f.repeated = missingNotes(man.Ident.ID, notes, own)
+	return f, nil
 }

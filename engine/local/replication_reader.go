@@ -28,8 +28,9 @@ type streamReader struct {
 	databaseID   [16]byte
 	readsAnswers bool // whether the sender listens to the receiver
 
-	// notes are the sender's forgets. readStart sets them.
-	notes []forgetNote
+	// readStart sets these fields.
+	families []string     // some of the sender's column families; see writeFamilies
+	notes    []forgetNote // the sender's forgets
 
 	// last is the newest commit that has arrived completely. At first, it is the commit after which
 	// the stream starts.
@@ -62,11 +63,15 @@ func openStream(in io.Reader) (*streamReader, error) {
 	}, nil
 }
 
-// readStart reads the parts up to the start. It sets r.notes and r.last, and returns the sender's
-// newest revision.
+// readStart reads the parts up to the start. It sets r.last, and returns the sender's newest
+// revision.
 func (r *streamReader) readStart() (senderNewest engine.Rev, err error) {
 	var encodedNotes []byte
 	kind, content, err := r.readPart()
+	for err == nil && kind == partFamily {
+		r.families = append(r.families, string(content))
+		kind, content, err = r.readPart()
+	}
 	for err == nil && kind == partNotes {
 		encodedNotes = append(encodedNotes, content...)
 		kind, content, err = r.readPart()

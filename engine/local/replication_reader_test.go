@@ -35,7 +35,7 @@ func TestReceiveMalformedStart(t *testing.T) {
 	foreignHeader[streamHeaderSize-1]++
 
 	validStart := func(s *sender) error {
-		_, _, err := s.writeStart(t.Context(), 0, noNote)
+		_, _, err := s.writeStart(t.Context(), 0)
 		return err
 	}
 	shortStart := func(s *sender) error { return s.writePart(partStart, make([]byte, 31)) }

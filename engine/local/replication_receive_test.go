@@ -42,7 +42,7 @@ func TestReceiveMisplacedPart(t *testing.T) {
 		}
 		stream.Truncate(streamHeaderSize)
 		s := sender{db: db, out: &stream, sum: crc32.ChecksumIEEE(stream.Bytes())}
-		_, _, err := s.writeStart(ctx, 0, noNote)
+		_, _, err := s.writeStart(ctx, 0)
 		err = errors.Join(err, s.writePart(partRecord, record(1)), s.writePart(c.kind, c.content), s.writePart(partEnd, nil))
 		if err != nil {
 			t.Fatal(err)

@@ -26,8 +26,8 @@ import (
 
 // writeStart writes where the stream starts, and the snapshot if the receiver has no copy that the
 // history can continue. It returns the revision after which the transactions must follow, and the
-// sender's newest revision. The receiver has repeated the forgets up to receiverNote.
-func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev, receiverNote noteID) (after, newest engine.Rev, err error) {
+// sender's newest revision.
+func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev) (after, newest engine.Rev, err error) {
 	// Read the notes before the state. A new copy must not get the note of a forget that its
 	// snapshot does not reflect.
 	notes, err := readNotes(s.db.dir)
@@ -53,8 +53,9 @@ func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev, receive
 	after = s.startBeyondGaps(base, gaps, after, receiverRev, newest)
 
 	if !needsSnapshot(receiverRev, after) {
-		notes = notesAfter(notes, receiverNote)
+		notes = notesAfter(notes, s.receiverNote)
 	}
+	s.writeFamilies(ctx)
 	if err := s.writeNotes(notes); err != nil {
 		return 0, 0, err
 	}
