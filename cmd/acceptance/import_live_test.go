@@ -50,3 +50,66 @@ func TestImportCommitsLiveBatches(t *testing.T) {
 		}
 	}
 }
+
+// importLive runs a live import of some lines into a.kv. It calls onRead before each read, with
+// the number of lines that have been delivered and what the import has said so far.
+func importLive(t *testing.T, flags string, lines []string, onRead func(delivered int, said string)) (said string) {
+	t.Helper()
+	var errs sharedOutput
+	in := &lineByLine{onRead: func(delivered int) { onRead(delivered, errs.String()) }}
+	for _, line := range lines {
+		in.lines = append(in.lines, line+"\n")
+	}
+	args := strings.Fields("-q a.kv import --format jsonl " + flags)
+	if code := cmd.Run(t.Context(), args, terminal.Streams{In: in, Out: io.Discard, Err: &errs, LookupEnv: noVariables}); code != 0 {
+		t.Errorf("%q = %d: %s", args, code, errs.String())
+	}
+	return errs.String()
+}
+
+// A live import stores every record, although the database is replaced between or within its batches.
+func TestLiveImportSurvivesAReplacement(t *testing.T) {
+	for _, batch := range []int{1, 2, 10} {
+		t.Chdir(t.TempDir())
+		lines := []string{`{"id":"e1"}`, `{"id":"e2"}`, `{"id":"e3"}`, `{"id":"e4"}`, `{"id":"e5"}`}
+		importLive(t, fmt.Sprint("--key id --batch ", batch), lines, func(int, string) {
+			succeed(t, "a.kv", "-y", "-c", "set password hunter2; forget password")
+		})
+		if got := succeed(t, "a.kv", "count"); got != "5\n" {
+			t.Errorf("with --batch %d, count = %q, want 5", batch, got)
+		}
+	}
+}
+
+// A live import gives each warning once, after the batch that has the flaw.
+func TestLiveImportWarnsAtOnce(t *testing.T) {
+	const sound = `{"key":"first","value":"1"}`
+	for _, test := range []struct{ flags, flawed, warning string }{
+		{"", `{"key":"k%d","value":"paid","amount":7}`, "fields left out: amount"},
+		{"", `{"key":"k%d","value":"paid","expires":"2001-01-01T00:00:00Z"}`, "1 record expired"},
+		{"", `{"key":"first","value":"paid %d"}`, "1 record replaced by later ones"},
+		{"--key key --omit password", `{"key":"k%d","user":{"password":"x"}}`, `"user.password" was not left out`},
+	} {
+		t.Chdir(t.TempDir())
+		lines := []string{sound, fmt.Sprintf(test.flawed, 1), fmt.Sprintf(test.flawed, 2)}
+		importLive(t, "--batch 1 "+test.flags, lines, func(delivered int, said string) {
+			isRight := said == ""
+			if delivered > 1 {
+				isRight = strings.Contains(said, test.warning) && strings.Count(said, "\n") == 1
+			}
+			if !isRight {
+				t.Errorf("after %d lines of %q, import has said %q, want %q once from the second line on", delivered, lines, said, test.warning)
+			}
+		})
+	}
+}
+
+// A further field gets a further warning, and the end of the input repeats nothing.
+func TestLiveImportWarnsOfEachNewField(t *testing.T) {
+	t.Chdir(t.TempDir())
+	lines := []string{`{"key":"a","value":"1","user":"ada"}`, `{"key":"b","value":"1","amount":7}`}
+	said := importLive(t, "--batch 1", lines, func(int, string) {})
+	if strings.Count(said, "\n") != 2 || !strings.Contains(said, "amount") {
+		t.Errorf("import says %q, want a line for each of two fields", said)
+	}
+}

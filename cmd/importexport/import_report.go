@@ -62,9 +62,11 @@ func (f *loadedFile) reportReading(s *session.Session, o *importOptions) {
 	showsNotes := s.ErrTerminal || !hasResultOnStdout
 
 	reading, isUncertain := f.records.Reading()
-	if isUncertain {
+	switch {
+	case f.input.HasToldReading(reading):
+	case isUncertain:
 		s.Tell(notice.Alert(reading))
-	} else if showsNotes {
+	case showsNotes:
 		s.Note(reading)
 	}
 

@@ -3,6 +3,7 @@ package dbconn
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"time"
 
 	"kvsh/cmd/internal/remote"
@@ -104,6 +105,26 @@ func (c *Conn) begin(ctx context.Context, open func() (Store, error)) (engine.Op
 		}
 		if err := backOff(ctx, retries); err != nil {
 			return nil, err
+		}
+	}
+}
+
+// LoadRepeatable is like Load, for writes that can be read more than once. If the database is
+// replaced before they are committed, it loads them into the new one.
+func (c *Conn) LoadRepeatable(ctx context.Context, writes Writes, on engine.OnConflict) (engine.LoadResult, WriteResult, error) {
+	for retries := 0; ; retries++ {
+		counts, w, err := c.Load(ctx, writes, on)
+
+		// A large load writes its tables without the write lock, so forget may remove them.
+		hasLostFiles := errors.Is(err, fs.ErrNotExist) && c.isReplaced()
+		isUncommitted := !errors.Is(err, engine.ErrUnknownOutcome)
+		mayRepeat := isUncommitted && (hasLostFiles || errors.Is(err, engine.ErrReplaced))
+		if !mayRepeat {
+			return counts, w, err
+		}
+		c.Refresh()
+		if err := backOff(ctx, retries); err != nil {
+			return counts, w, err
 		}
 	}
 }

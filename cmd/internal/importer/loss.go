@@ -20,7 +20,7 @@ import (
 //	the import                           the outcome
 //	the first one, from a file           it is refused, because the flags are probably wrong
 //	the first one, from a pipe           the rest is stored, and Shortfall returns an error
-//	a later one, or one with --batch     the rest is stored, and Notices has a warning
+//	a later one, or one with --batch     the rest is stored, with a warning (see findings.go)
 //
 // An import is the first one if no stored key starts with Options.AddPrefix. A later import belongs
 // to a running job, whose flags have worked before, and a refusal would cost it a day's input. A
@@ -169,29 +169,38 @@ func (in *Input) refusal(message string, ways []files.Suggestion) error {
 	return &exit.Error{Code: exit.Refused, Msg: message, Err: &files.InputError{Name: in.o.Name, Suggestions: ways}}
 }
 
-// readerNotices returns the warnings of the reader, except the one that Shortfall reports.
-func (in *Input) readerNotices(result engine.LoadResult) (notices []notice.Notice) {
+// maxFieldWarnings limits how often a live input warns of further fields that were left out. Each
+// of its records may have a new one.
+const maxFieldWarnings = 20
+
+// readerFindings returns the warnings of the reader, except the one that Shortfall reports.
+func (in *Input) readerFindings(hasDeleted bool) (found []finding) {
 	partial, _ := in.partialResponse()
-	for _, w := range in.records.TypedWarnings {
+	for _, w := range in.records.WarningsSoFar() {
 		isExpected := in.records.Expects(w)
+		topic := fmt.Sprint("kind ", w.Kind)
+		if w.Kind == files.OtherWarning {
+			topic = w.Text
+		}
 		switch {
 		case w == partial:
 			continue
 		case w.Kind == files.FieldsLeftOut:
 			isExpected = in.expectsDroppedFields()
-		case w.IsAmbiguous && result.Deleted == 0:
+			topic = fmt.Sprint("fields ", min(len(in.records.DroppedFields()), maxFieldWarnings))
+		case w.IsAmbiguous && !hasDeleted:
 			// The warning rests on fields that a complete response has too, and no harm is done.
 			isExpected = true
 		}
-		notices = append(notices, notice.AlertIf(!isExpected, w.Text))
+		found = append(found, finding{notice.AlertIf(!isExpected, w.Text), topic})
 	}
-	return notices
+	return found
 }
 
 // repeatNotices returns a warning and advice if records have given way to others with the same key.
 func (in *Input) repeatNotices() []notice.Notice {
 	o := &in.o
-	if in.repeats.count == 0 {
+	if in.repeats.count == 0 || !in.mayRepeat() {
 		return nil
 	}
 

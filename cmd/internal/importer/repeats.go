@@ -78,8 +78,8 @@ func newRepeatFinder(dir string) *repeatFinder {
 	return &repeatFinder{seed: maphash.MakeSeed(), dir: dir}
 }
 
-// add takes the write of the record with the given number.
-func (f *repeatFinder) add(w *engine.Write, number int64) {
+// fingerprintOf returns the fingerprint for the write of the record with the given number.
+func (f *repeatFinder) fingerprintOf(w *engine.Write, number int64) fingerprint {
 	key := maphash.String(f.seed, w.Key)
 	if w.Family != "" {
 		key = maphash.Comparable(f.seed, [2]uint64{key, maphash.String(f.seed, w.Family)})
@@ -88,9 +88,14 @@ func (f *repeatFinder) add(w *engine.Write, number int64) {
 	if !w.Expires.IsZero() {
 		content += uint64(w.Expires.UnixMilli())
 	}
+	return fingerprint{key, uint32(content), uint32(number)}
+}
 
-	p := &f.partitions[key%partitionCount]
-	p.tail = fingerprint{key, uint32(content), uint32(number)}.appendTo(p.tail)
+// add takes the write of the record with the given number.
+func (f *repeatFinder) add(w *engine.Write, number int64) {
+	record := f.fingerprintOf(w, number)
+	p := &f.partitions[record.key%partitionCount]
+	p.tail = record.appendTo(p.tail)
 	if len(p.tail) == blockSize && !f.staysInMemory {
 		f.staysInMemory = f.spill(p) != nil
 	}
@@ -134,16 +139,38 @@ func (f *repeatFinder) count() (found repeats, err error) {
 func (r *repeats) add(fingerprints []byte, latest *latestByKey) {
 	for b := range slices.Chunk(fingerprints, fingerprintSize) {
 		record := decodeFingerprint(b)
-		previous, isRepeat := latest.swap(record)
-		if !isRepeat {
-			continue
+		if previous, isRepeat := latest.swap(record); isRepeat {
+			r.addRepeat(record, previous)
 		}
+	}
+}
 
-		r.count++
-		isEarliest := !r.losesData() || record.number < r.firstDiffering
-		if isEarliest && record.content != previous.content {
-			r.firstDiffering, r.replaced = record.number, previous.number
-		}
+// addRepeat counts a record that has the key of a previous one.
+func (r *repeats) addRepeat(record, previous fingerprint) {
+	r.count++
+	isEarliest := !r.losesData() || record.number < r.firstDiffering
+	if isEarliest && record.content != previous.content {
+		r.firstDiffering, r.replaced = record.number, previous.number
+	}
+}
+
+// maxRecentKeys limits a recentKeys to 4 MiB.
+const maxRecentKeys = 1 << 17
+
+// recentKeys finds the repeats of a live input as they arrive. Such an input may never end, so it
+// starts afresh after maxRecentKeys keys, and misses the repeats of the earlier ones.
+type recentKeys struct{ latest latestByKey }
+
+// add takes the next record, and counts it in found if it is a repeat.
+func (k *recentKeys) add(record fingerprint, found *repeats) {
+	switch {
+	case k.latest.slots == nil:
+		k.latest.slots = make([]fingerprint, 16)
+	case k.latest.used == maxRecentKeys:
+		k.latest.reset()
+	}
+	if previous, isRepeat := k.latest.swap(record); isRepeat {
+		found.addRepeat(record, previous)
 	}
 }
 

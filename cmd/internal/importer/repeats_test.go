@@ -31,3 +31,18 @@ func TestRepeatFinderBeyondMemory(t *testing.T) {
 		}
 	}
 }
+
+// An endless input needs only bounded memory, and its recent repeats are still found.
+func TestRecentKeysAreBounded(t *testing.T) {
+	var recent recentKeys
+	var found repeats
+	finder := newRepeatFinder("")
+	const keys = 2*maxRecentKeys + 10
+	for i := range keys + 1 {
+		w := engine.Write{Key: strconv.Itoa(min(i, keys-1))}
+		recent.add(finder.fingerprintOf(&w, int64(i+1)), &found)
+	}
+	if found.count != 1 || len(recent.latest.slots) > 2*maxRecentKeys {
+		t.Errorf("%d repeats in %d slots, want 1 in at most %d", found.count, len(recent.latest.slots), 2*maxRecentKeys)
+	}
+}
