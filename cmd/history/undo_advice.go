@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kvsh/cmd/internal/changes"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
@@ -52,8 +53,8 @@ func noteOldName(ctx context.Context, s *session.Session, store dbconn.Reader, k
 	var found bool
 	_ = store.View(ctx, func(tx engine.Tx) error {
 		if past, ok := tx.(history.Tx); ok {
-			search := renameSearch{store: store, past: past, family: s.Settings.Family}
-			oldName, found = search.restorableSource(ctx, key, rev)
+			search := &changes.RenameSearch{Store: store, Past: past, Family: s.Settings.Family}
+			oldName, found = restorableSource(ctx, search, key, rev)
 		}
 		return nil
 	})
@@ -65,18 +66,18 @@ func noteOldName(ctx context.Context, s *session.Session, store dbconn.Reader, k
 
 // restorableSource returns the key that revision rev has renamed to target. It finds none if that
 // key was written again later, because undo KEY would revert the later write instead.
-func (r *renameSearch) restorableSource(ctx context.Context, target string, rev engine.Rev) (source string, found bool) {
+func restorableSource(ctx context.Context, r *changes.RenameSearch, target string, rev engine.Rev) (source string, found bool) {
 	// The first commit after rev-1 is rev itself.
-	for commit, err := range r.store.Watch(ctx, rev-1) {
+	for commit, err := range r.Store.Watch(ctx, rev-1) {
 		if err == nil {
-			source, _ = r.likelySource(commit, target)
+			source, _ = r.LikelySource(commit, target)
 		}
 		break
 	}
 	if source == "" {
 		return "", false
 	}
-	last, err := history.LastVersion(r.past, r.family, source)
+	last, err := history.LastVersion(r.Past, r.Family, source)
 	return source, err == nil && last.Rev == rev
 }
 

@@ -29,7 +29,6 @@ func (f *loadedFile) report(ctx context.Context, s *session.Session, o *importOp
 		warnOfShortHistory(ctx, s, f.result, f.written)
 		noteAllReplaced(s, f.result, f.written)
 	}
-	f.encrypt.notePlainText(ctx, s, f.result)
 	f.reportReading(s, o)
 	f.losses.tell(s, f.written)
 

@@ -1,11 +1,14 @@
 package importexport
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
 
 	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/erasure"
+	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/secrets"
@@ -20,16 +23,25 @@ type importEncrypter struct {
 	// encrypter is nil without --secret.
 	encrypter *secrets.Encrypter
 
-	// keys lists the keys whose values were encrypted, for notePlainText.
-	keys []dbconn.QueuedKey
+	// keys lists the keys whose values were encrypted since the last call of erasePlainText. The
+	// batches that have been committed hold the first few of them.
+	keys      []dbconn.QueuedKey
+	committed int
+
+	// liveErr is the first error with which a live import has gone on.
+	liveErr error
 }
 
-func newImportEncrypter(ctx context.Context, s *session.Session, enabled bool) (e *importEncrypter, err error) {
-	e = &importEncrypter{}
-	if enabled {
-		e.encrypter, err = secrets.NewEncrypter(ctx, s)
+func newImportEncrypter(ctx context.Context, s *session.Session, o *importOptions) (*importEncrypter, error) {
+	if !o.Secret {
+		return &importEncrypter{}, nil
 	}
-	return e, err
+	encrypter, err := secrets.NewEncrypter(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	encrypter.SparesExisting = o.OnConflict != engine.Replace
+	return &importEncrypter{encrypter: encrypter}, nil
 }
 
 // writes returns the writes with their values encrypted, and stops after the first error. batch is
@@ -61,12 +73,46 @@ func (e *importEncrypter) encryptValue(ctx context.Context, w engine.Write) ([]b
 	return value, nil
 }
 
-// notePlainText tells the user which keys of the import can still be read as plain text: either
-// --on-conflict keep has left the old value in place, or an earlier version is in the history.
-func (e *importEncrypter) notePlainText(ctx context.Context, s *session.Session, result engine.LoadResult) {
+// endBatch is called after the commit of a batch. A live import may never end, so it erases the
+// plain text at once. It goes on if that fails, because its input would be lost.
+func (e *importEncrypter) endBatch(ctx context.Context, s *session.Session, result engine.LoadResult, isLive bool) {
+	e.committed = len(e.keys)
+	if !isLive || e.encrypter == nil {
+		return
+	}
+
+	wasDeferring := s.DefersErasure
+	s.DefersErasure = false
+	err := e.erasePlainText(ctx, s, result, dbconn.WriteResult{})
+	s.DefersErasure = wasDeferring
+	if err != nil {
+		s.Report(err)
+		e.liveErr = cmp.Or(e.liveErr, exit.Reported(err))
+	}
+
+	// The erasure has closed the store, which Encrypt needs. The next load reports any error.
+	_, _ = s.DB.Open(dbconn.ToRead)
+}
+
+// abandon is called after the import has failed. It erases the plain text of the batches that were
+// committed all the same.
+func (e *importEncrypter) abandon(ctx context.Context, s *session.Session, result engine.LoadResult) {
+	e.keys = e.keys[:e.committed]
+	if err := e.erasePlainText(ctx, s, result, dbconn.WriteResult{}); err != nil {
+		s.Report(err)
+	}
+}
+
+// erasePlainText erases the plain text of the keys that the write w has encrypted in place. It
+// tells the user of the keys whose plain value --on-conflict keep has left.
+func (e *importEncrypter) erasePlainText(ctx context.Context, s *session.Session, result engine.LoadResult, w dbconn.WriteResult) error {
+	if len(e.keys) == 0 {
+		return nil
+	}
+
 	var plain []string
 	encrypted := e.keys
-	if len(e.keys) > 0 && result.Kept > 0 {
+	if result.Kept > 0 {
 		// An error is ignored, because the import has succeeded either way.
 		_ = s.DB.View(ctx, func(tx engine.Tx) error {
 			plain, encrypted = separatePlainKeys(tx, e.keys)
@@ -81,7 +127,10 @@ func (e *importEncrypter) notePlainText(ctx context.Context, s *session.Session,
 		}
 		s.Tell(notice.Alert("--on-conflict keep left " + names + " unencrypted"))
 	}
-	s.NotePlainVersions(ctx, encrypted)
+
+	inPlace := e.encrypter.InPlace
+	e.keys, e.committed, e.encrypter.InPlace = nil, 0, nil
+	return erasure.Written(ctx, s, encrypted, inPlace, w)
 }
 
 // separatePlainKeys separates the keys whose current value is plain text from all the others.

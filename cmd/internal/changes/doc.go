@@ -9,5 +9,6 @@
 //	log*.go                 CommitWriter, which filters and prints transactions for log
 //	uncommitted*.go         show writes that never became part of the database
 //	diff.go, expiry.go      open and compare two states
+//	renames.go              infer which key a commit has renamed to another
 //	change.go, fold*.go     lay out the change of one key, or a change that many keys share
 package changes

@@ -40,6 +40,13 @@ func EnsureIdentities(ctx context.Context, s *session.Session) ([]age.Identity, 
 
 // An Encrypter turns values into secrets for the user's first identity.
 type Encrypter struct {
+	// SparesExisting says that the caller's writes do not replace the value of an existing key.
+	SparesExisting bool
+
+	// InPlace lists the keys whose committed plain value Encrypt was asked to encrypt. Their
+	// writes erase that plain text; see package erasure.
+	InPlace []dbconn.QueuedKey
+
 	session    *session.Session
 	identities []age.Identity
 	recipient  age.Recipient
@@ -74,11 +81,11 @@ func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byt
 	// A value that is already a secret, as in an export, is only checked. If it were encrypted
 	// twice, get would print ciphertext.
 	if secret.Is(value) {
-		_, err := secret.Decrypt(value, e.identities)
-		if err == nil {
-			e.warnOfOtherIdentity(key, e.storedValue(ctx, family, key))
+		plain, err := secret.Decrypt(value, e.identities)
+		if err != nil {
+			return value, err
 		}
-		return value, err
+		return value, e.checkStored(family, key, e.storedValue(ctx, family, key), plain)
 	}
 	if len(value) > secret.MaxSize {
 		return nil, engine.Errorf(engine.ErrTooLarge, "the limit for a secret is %d MiB", secret.MaxSize>>20)
@@ -88,8 +95,26 @@ func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byt
 	if secret.Holds(stored, value, e.identities[:1]) {
 		return stored, nil
 	}
-	e.warnOfOtherIdentity(key, stored)
+	if err := e.checkStored(family, key, stored, value); err != nil {
+		return nil, err
+	}
 	return secret.Encrypt(value, e.recipient)
+}
+
+// checkStored examines the stored value that a secret with the given plain text will replace.
+func (e *Encrypter) checkStored(family, key string, stored, plain []byte) error {
+	e.warnOfOtherIdentity(key, stored)
+	if e.SparesExisting || stored == nil || !bytes.Equal(stored, plain) {
+		return nil
+	}
+
+	// The try command applies only the changes of keys to the real database.
+	if e.session.TriedCopy() != "" {
+		return exit.Refusedf("encrypting the plain value of %s is not allowed under try, which cannot erase the plain text", quote.Word(key)).
+			WithHint("run this command by itself, after try")
+	}
+	e.InPlace = append(e.InPlace, dbconn.QueuedKey{Family: family, Key: strings.Clone(key)})
+	return nil
 }
 
 // storedValue returns the committed value of a key, or nil. It ignores errors, because the write

@@ -58,7 +58,7 @@ func (e *Encrypter) ReadAhead(ctx context.Context, writes iter.Seq2[engine.Write
 // reports whether the caller wants more.
 func (e *Encrypter) passGroup(ctx context.Context, group []engine.Write, yield func(engine.Write, error) bool) bool {
 	if server, ok := e.session.DB.Reader().(remote.Store); ok && len(group) > 1 {
-		e.stored = storedSecrets(ctx, server, group)
+		e.stored = storedValues(ctx, server, group)
 		defer clear(e.stored)
 	}
 	for _, w := range group {
@@ -69,21 +69,22 @@ func (e *Encrypter) passGroup(ctx context.Context, group []engine.Write, yield f
 	return true
 }
 
-// storedSecrets maps the key of each write to the secret that it holds, or to nil if it holds none.
-// After an error, the remaining keys are left out, and Encrypt reads them one by one.
-func storedSecrets(ctx context.Context, server remote.Store, writes []engine.Write) map[dbconn.QueuedKey][]byte {
+// storedValues maps the key of each write to its stored value, or to nil if Encrypt has no use for
+// that, because it is no secret and too long to be the plain text of the write. After an error,
+// the remaining keys are left out, and Encrypt reads them one by one.
+func storedValues(ctx context.Context, server remote.Store, writes []engine.Write) map[dbconn.QueuedKey][]byte {
 	keys := make([]dbconn.QueuedKey, len(writes))
 	for i, w := range writes {
 		keys[i] = dbconn.QueuedKey{Family: w.Family, Key: w.Key}
 	}
 	stored := make(map[dbconn.QueuedKey][]byte, len(keys))
 	_ = server.ViewLazily(ctx, func(tx engine.Tx) error {
-		for _, k := range dbconn.Prefetched(keys, tx) {
+		for i, k := range dbconn.Prefetched(keys, tx) {
 			entry, err := tx.In(k.Family).Get(k.Key)
 			if err != nil && !errors.Is(err, engine.ErrNotFound) {
 				return err
 			}
-			if !secret.Is(entry.Value) {
+			if !secret.Is(entry.Value) && len(entry.Value) > len(writes[i].Value) {
 				entry.Value = nil
 			}
 			stored[k] = entry.Value

@@ -2,106 +2,128 @@ package session
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/remote"
+	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/format"
-	"kvsh/format/secret"
 )
 
-// A secret is a value that is stored encrypted. Encrypting a key's value, or changing the
-// encryption key, does not alter the earlier versions in the history, so they may still expose it.
-// This file finds such versions, and tells the user how to erase them with the command forget.
+// A secret is a value that is stored encrypted. Writing a secret, or changing the encryption key,
+// does not alter the earlier versions in the history, so they may still expose a value. Package
+// erasure removes them if the secret is the key's plain value, encrypted. For the other cases, this
+// file finds such versions, and tells the user how to erase them with the command forget.
 
-// NotePlainVersions tells the user which of the keys, which have just become secrets, still have plain text in their history.
-func (s *Session) NotePlainVersions(ctx context.Context, keys []dbconn.QueuedKey) {
-	s.NoteExposedVersions(ctx, notice.LevelAlert, keys, "in plain text", func(value []byte) bool { return !secret.Is(value) })
+// An Encryption is a commit that has replaced the plain value of a key with the same value as a
+// secret.
+type Encryption struct {
+	dbconn.QueuedKey
+	Rev   engine.Rev
+	Stamp engine.Stamp
+	Found time.Time // when the session has noticed it
+
+	// IsRenamed means that the commit has taken the plain value from another key. PlainSum is then
+	// the SHA-256 of that value.
+	IsRenamed bool
+	PlainSum  [32]byte
 }
 
-// maxNamedKeys limits the keys in the commands that NoteExposedVersions prints.
+// maxNamedKeys limits the keys in the commands of ForgetEarlierCommands.
 const maxNamedKeys = 1000
 
-// NoteExposedVersions finds the keys that have a version for which isExposed is true, and prints
-// the commands that erase their earlier values, one for each column family. how completes the
-// message "the history still has KEY", as in "in plain text".
+// NoteExposedVersions calls TellExposed with the keys that have a version for which isExposed is
+// true.
 func (s *Session) NoteExposedVersions(ctx context.Context, level notice.Level, keys []dbconn.QueuedKey, how string, isExposed func(value []byte) bool) {
-	if s.DB.Reader() == nil || len(keys) == 0 {
-		return
+	if s.DB.Reader() != nil {
+		exposed, _ := KeysWithVersion(ctx, s.DB.Reader(), keys, isExposed) // It is only for the notice.
+		s.TellExposed(level, exposed, how)
 	}
-	exposed := keysWithVersion(ctx, s.DB.Reader(), keys, isExposed)
-	if len(exposed) == 0 {
-		return
-	}
+}
 
-	text := fmt.Sprintf("the history still has %s %s; to erase the earlier values", quote.Word(exposed[0].Key), how)
-	if len(exposed) > 1 {
-		text = fmt.Sprintf("the history still has %s %s; to erase the earlier values", format.Plural(int64(len(exposed)), "key"), how)
+// TellExposed prints the commands that erase the earlier values of some keys, if there are any. how
+// completes the message "the history still has KEY", as in "in plain text".
+func (s *Session) TellExposed(level notice.Level, keys []dbconn.QueuedKey, how string) {
+	if len(keys) == 0 {
+		return
 	}
-	if len(exposed) > maxNamedKeys {
-		exposed = exposed[:maxNamedKeys]
+	what := quote.Word(keys[0].Key)
+	if len(keys) > 1 {
+		what = format.Plural(int64(len(keys)), "key")
+	}
+	text := fmt.Sprintf("the history still has %s %s; to erase the earlier values", what, how)
+	if len(keys) > maxNamedKeys {
 		text += fmt.Sprintf(" of the first %d", maxNamedKeys)
 	}
+	s.Tell(notice.Notice{Level: level, Text: text, Commands: s.ForgetEarlierCommands(keys)})
+}
 
+// ForgetEarlierCommands returns the commands that erase the earlier values of the first
+// maxNamedKeys keys, and keep their current values. There is one for each column family.
+func (s *Session) ForgetEarlierCommands(keys []dbconn.QueuedKey) (commands []notice.Command) {
 	byFamily := make(map[string][]string)
-	for _, k := range exposed {
+	for _, k := range keys[:min(len(keys), maxNamedKeys)] {
 		byFamily[k.Family] = append(byFamily[k.Family], k.Key)
 	}
-	var commands []notice.Command
 	for _, family := range slices.Sorted(maps.Keys(byFamily)) {
-		commands = append(commands, s.ForgetEarlierCommand(family, byFamily[family]))
+		commands = append(commands, s.CommandIn(family, []string{"forget", "--keep-current"}, byFamily[family]...))
 	}
-	s.Tell(notice.Notice{Level: level, Text: text, Commands: commands})
+	return commands
 }
 
-// ForgetEarlierCommand returns the command that erases the earlier values of some keys, and keeps their current values.
-func (s *Session) ForgetEarlierCommand(family string, keys []string) notice.Command {
-	return s.CommandIn(family, []string{"forget", "--keep-current"}, keys...)
-}
-
-// keysWithVersion returns the keys that have a matching value in their history.
-func keysWithVersion(ctx context.Context, store dbconn.Reader, keys []dbconn.QueuedKey, matches func(value []byte) bool) (found []dbconn.QueuedKey) {
-	isFound := func(i int) bool { return hasVersion(ctx, store, keys[i], matches) }
+// KeysWithVersion returns the keys that have a matching value in their history. It skips damaged
+// versions. After any other error, it returns the keys that it has found so far.
+func KeysWithVersion(ctx context.Context, store dbconn.Reader, keys []dbconn.QueuedKey, matches func(value []byte) bool) (found []dbconn.QueuedKey, _ error) {
+	isFound := func(i int) (bool, error) { return hasVersion(ctx, store, keys[i], matches) }
 
 	// A server can check all keys in one call. If that fails, check each key alone, so that damage
 	// to one does not hide the others.
-	if server, ok := store.(remote.Store); ok {
+	if server, ok := store.(remote.Store); ok && len(keys) > 0 {
 		names := make([][2]string, len(keys))
 		for i, k := range keys {
 			names[i] = [2]string{k.Family, k.Key}
 		}
 		had, err := server.HadValue(ctx, names, matches)
 		if err == nil {
-			isFound = func(i int) bool { return had[i] }
+			isFound = func(i int) (bool, error) { return had[i], nil }
 		}
 	}
 
 	for i, k := range keys {
-		if isFound(i) {
+		ok, err := isFound(i)
+		if err != nil && !errors.Is(err, engine.ErrDamaged) {
+			return found, err
+		}
+		if ok {
 			found = append(found, k)
 		}
 	}
-	return found
+	return found, nil
 }
 
-// hasVersion reports whether any readable version of a key has a matching value.
-func hasVersion(ctx context.Context, store dbconn.Reader, k dbconn.QueuedKey, matches func(value []byte) bool) bool {
+// hasVersion reports whether a version of a key has a matching value.
+func hasVersion(ctx context.Context, store dbconn.Reader, k dbconn.QueuedKey, matches func(value []byte) bool) (bool, error) {
 	versions := store.Versions
 	if db, ok := store.(*local.DB); ok {
 		versions = db.StoredVersions // includes those that are older than the history, but not yet erased
 	}
 	for v, err := range versions(ctx, k.Family, k.Key) {
-		if err == nil && !v.Deleted && matches(v.Value) {
-			return true
+		if err != nil {
+			return false, err
+		}
+		if !v.Deleted && matches(v.Value) {
+			return true, nil
 		}
 	}
-	return false
+	return false, nil
 }
 
 // MentionsSecret reports whether --secret occurs in a command line, which may then contain the

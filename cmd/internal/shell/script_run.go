@@ -66,7 +66,11 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 	// The queue collects consecutive writes, so that they share an fsync. The script is read
 	// through it, so that it can run them before a wait for more input.
 	queue := &writeQueue{ctx: ctx, s: s, runner: r, run: run, in: in}
-	commands := words.NewScript(name, queue)
+	return withDeferredErasure(ctx, s, func() error { return r.runCommands(ctx, s, words.NewScript(name, queue), queue, run) })
+}
+
+// runCommands runs the commands of a script that is read through queue. Its result is as for script.
+func (r *Runner) runCommands(ctx context.Context, s *session.Session, commands *words.Script, queue *writeQueue, run *scriptRun) error {
 	for {
 		c, readErr := commands.Next()
 		run.words = c.Texts(run.words[:0])
@@ -84,6 +88,9 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 		}
 		if readErr == io.EOF {
 			return nil
+		}
+		if err := eraseBeforeLine(ctx, s, run.words); err != nil {
+			return err
 		}
 
 		var lineErr error

@@ -1,0 +1,16 @@
+// Package erasure erases values for good. It serves the command forget, and the writes that replace
+// a plain value with the same value as a secret.
+//
+// The values of a key can be in four places:
+//
+//	its own history, and its sync conflicts          selection.go
+//	the history of a name that it had before         selection.go
+//	an old copy, which a restore or a repair keeps   old_copies.go
+//	the history of the kvsh shell                    shell_history.go
+//
+// The database is erased after its old copies, and its old names no later than the key itself. So
+// after a failure or a kill, the database still shows what has to be erased, and the same command
+// finishes the job.
+//
+// A [Plan] describes and carries out one erasure. encrypted.go decides when a secret needs one.
+package erasure

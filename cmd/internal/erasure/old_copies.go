@@ -1,0 +1,165 @@
+package erasure
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/changes"
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/engine"
+	"kvsh/engine/local"
+)
+
+// A restore or a repair keeps the database that it replaces as NAME-old-TIME.kv. Such an old copy
+// counts as a part of the database's past, so even its current values are earlier values. Its
+// revisions may mean other commits, and are not compared. These values are erased in it:
+//
+//   - all values of a target, except a current value that the database keeps too;
+//   - a value that was moved to a target, under its old name. The rename may be in the history of
+//     the same copy, of a later copy, or of the database.
+
+// An oldCopy is an old copy that has values to erase.
+type oldCopy struct {
+	path   string
+	spans  []engine.Span
+	values int64
+}
+
+// selectInCopies returns the old copies at some paths that have values to erase, oldest first. main
+// is the selection in the database itself.
+func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selection) (copies []oldCopy, _ error) {
+	// Compare without the extension, so that NAME-old-TIME-2.kv sorts after NAME-old-TIME.kv.
+	stem := func(path string) string { return strings.TrimSuffix(path, filepath.Ext(path)) }
+	paths = slices.SortedFunc(slices.Values(paths), func(a, b string) int { return cmp.Compare(stem(a), stem(b)) })
+
+	moved := slices.Clone(main.moved)
+	for _, path := range slices.Backward(paths) {
+		sel, values, err := p.selectInCopy(ctx, path, main.kept, moved)
+		if err != nil {
+			return nil, copyError(ctx, path, err)
+		}
+		if values > 0 {
+			copies = slices.Insert(copies, 0, oldCopy{path, sel.spans(), values})
+			moved = append(moved, sel.moved...)
+		}
+	}
+	return copies, nil
+}
+
+// selectInCopy returns what to erase in the old copy at path, and the number of these values. kept
+// and moved are as in the selections of later databases.
+func (p *Plan) selectInCopy(
+	ctx context.Context, path string, kept map[dbconn.QueuedKey]changes.ValueSum, moved []storedValue,
+) (sel *selection, values int64, err error) {
+	db, err := local.Open(path, local.Options{ReadOnly: true, MustExist: true})
+	if err != nil {
+		return nil, 0, err
+	}
+	defer db.Close()
+
+	sel = &selection{}
+	var erased []storedValue
+	for _, t := range p.targets {
+		if t.scope == movedToSecret {
+			continue
+		}
+		versions, err := versionsOf(ctx, db, t.QueuedKey, engine.Newest)
+		if err != nil {
+			return nil, 0, err
+		}
+		span := engine.Span{Family: t.Family, Key: t.Key, Last: engine.Newest}
+		if sum, ok := kept[t.QueuedKey]; ok && len(versions) > 0 && !versions[0].Deleted && versions[0].sum == sum {
+			span.Keep = versions[0].Rev
+		}
+		sel.own = append(sel.own, span)
+		erased = append(erased, valuesIn(span, versions)...)
+		if err := eachLosingValue(ctx, db, t.QueuedKey, func([]byte) { values++ }); err != nil {
+			return nil, 0, err
+		}
+	}
+	values += int64(len(erased))
+
+	sel.moved, err = findEqual(ctx, db, moved, erased)
+	if err != nil {
+		return nil, 0, err
+	}
+	err = sel.addMoved(ctx, db, slices.Concat(erased, sel.moved))
+	return sel, values + int64(len(sel.moved)), err
+}
+
+// findEqual returns the versions in db that have the key and the value of a wanted one, except
+// those in known.
+func findEqual(ctx context.Context, db *local.DB, wanted, known []storedValue) (found []storedValue, _ error) {
+	isKnown := make(map[storedValue]bool)
+	for _, v := range known {
+		isKnown[v] = true
+	}
+	for _, w := range wanted {
+		versions, err := versionsOf(ctx, db, dbconn.QueuedKey{Family: w.family, Key: w.Key}, engine.Newest)
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range versions {
+			w.Rev = v.Rev
+			if !v.Deleted && v.sum == w.Sum && !isKnown[w] {
+				isKnown[w] = true
+				found = append(found, w)
+			}
+		}
+	}
+	return found, nil
+}
+
+// eraseInCopies erases the values in the old copies of db. upTo is as for selectValues.
+func (p *Plan) eraseInCopies(ctx context.Context, db *local.DB, upTo engine.Rev) error {
+	// The rewrite of a copy may give an old name to a directory that an earlier kill has left.
+	var done []string
+	for {
+		paths, err := local.OldCopies(p.s.Path(), local.Options{})
+		paths = slices.DeleteFunc(paths, func(path string) bool { return slices.Contains(done, path) })
+		if err != nil || len(paths) == 0 {
+			return err
+		}
+		done = append(done, paths...)
+
+		main, err := selectValues(ctx, db, p.targets, upTo)
+		if err != nil {
+			return err
+		}
+		copies, err := p.selectInCopies(ctx, paths, main)
+		if err != nil {
+			return err
+		}
+		for _, c := range copies {
+			spans := func() ([]engine.Span, error) { return c.spans, nil }
+			if err := local.ForgetSpans(ctx, c.path, spans, optionsFor(p.s, c.path)); err != nil {
+				return copyError(ctx, c.path, err)
+			}
+		}
+	}
+}
+
+// copyError returns the error for an old copy that cannot be read or rewritten.
+func copyError(ctx context.Context, path string, err error) error {
+	if _, statErr := os.Stat(path); errors.Is(statErr, os.ErrNotExist) {
+		// A running forget had this name for a moment, or the user has removed the copy.
+		return engine.ErrReplaced
+	}
+	if ctx.Err() != nil {
+		return err
+	}
+	// The error is not wrapped, because its usual advice would be about the wrong database.
+	return &exit.Error{
+		Code: exit.IO,
+		Msg:  fmt.Sprintf("cannot erase the values in the old database %s: %v", path, err),
+		Hint: notice.Hint("first remove that directory, or move it to another folder to keep it"),
+	}
+}

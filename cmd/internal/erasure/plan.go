@@ -1,0 +1,408 @@
+package erasure
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/prefetch"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/remote"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/traces"
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/history"
+	"kvsh/engine/local"
+	"kvsh/engine/manifest"
+	"kvsh/engine/syncer"
+	"kvsh/format"
+)
+
+// A Plan is the erasure of some values in the database of a session. Its counts are for the user.
+// Erase selects the values again, because others may have written meanwhile.
+type Plan struct {
+	s       *session.Session
+	targets []target // either all of them have the scope allValues, or none has
+
+	keys    int64 // the targets that have a stored value
+	values  int64 // their stored values, including the current ones
+	current int64 // the current values that stay
+	moved   []storedValue
+	copies  []oldCopy
+
+	isTrimmed bool // the history of a directory no longer has its first commit
+
+	// secrets are read while they still exist, in order to find them in the shell's history later.
+	secrets erasedSecrets
+}
+
+// NewPlan returns the plan to erase the values of some keys in the current column family. With
+// keepCurrent, each key keeps its current value. Otherwise the keys are deleted. It returns
+// engine.ErrNotFound if no value is stored at all.
+func NewPlan(ctx context.Context, s *session.Session, keys []string, keepCurrent bool) (*Plan, error) {
+	targets := make([]target, len(keys))
+	for i, key := range keys {
+		targets[i].QueuedKey = dbconn.QueuedKey{Family: s.Settings.Family, Key: key}
+		if keepCurrent {
+			targets[i].scope = earlierValues
+		}
+	}
+
+	p, err := newPlan(ctx, s, targets)
+	if err == nil && p.values == 0 && len(p.copies) == 0 {
+		return nil, engine.ErrNotFound
+	}
+	return p, err
+}
+
+// newPlan counts the values of the targets, and fails if it can tell that Erase would.
+func newPlan(ctx context.Context, s *session.Session, targets []target) (*Plan, error) {
+	for {
+		p := &Plan{s: s, targets: targets}
+		for _, t := range targets {
+			p.secrets.keys = append(p.secrets.keys, t.Key)
+		}
+
+		count := p.countInDirectory
+		if dbpath.IsURL(s.Path()) {
+			count = p.countOnServer
+		}
+		err := count(ctx)
+		if err == nil && p.keepsCurrent() {
+			err = p.countCurrent(ctx)
+		}
+
+		// Another erasure may replace the database at any time.
+		mayRetry := !s.DB.InTx() && ctx.Err() == nil
+		if !mayRetry || !s.DB.RefreshIfReplaced(err) {
+			return p, err
+		}
+	}
+}
+
+func (p *Plan) keepsCurrent() bool { return p.targets[0].scope != allValues }
+
+// optionsFor returns the options with which to rewrite the database at path.
+func optionsFor(s *session.Session, path string) local.Options {
+	return local.Options{Wait: s.Settings.EngineWait(), OnNotice: s.NoticesOf(path)}
+}
+
+// countInDirectory fills in the counts for a local database.
+func (p *Plan) countInDirectory(ctx context.Context) error {
+	path := p.s.Path()
+	db, err := p.s.Files()
+	if err != nil {
+		return err
+	}
+	if dbpath.IsSnapshot(path) {
+		return engine.ErrReadOnly
+	}
+	if !p.s.Settings.DryRun {
+		if err := local.FinishForget(ctx, path, optionsFor(p.s, path)); err != nil {
+			return err
+		}
+	}
+
+	count := func(value []byte) {
+		p.values++
+		p.secrets.add(value)
+	}
+	for _, t := range p.targets {
+		before := p.values
+		if err := errors.Join(eachValue(ctx, db, t.QueuedKey, count), eachLosingValue(ctx, db, t.QueuedKey, count)); err != nil {
+			return err
+		}
+		if p.values > before {
+			p.keys++
+		}
+	}
+	beginning, _, err := db.Beginning(ctx)
+	if err != nil {
+		return err
+	}
+	p.isTrimmed = beginning > 0
+
+	sel, err := selectValues(ctx, db, p.targets, engine.Newest)
+	if err != nil {
+		return err
+	}
+	p.moved = sel.moved
+	paths, err := local.OldCopies(path, local.Options{})
+	if err != nil {
+		return err
+	}
+	p.copies, err = p.selectInCopies(ctx, paths, sel)
+	if err != nil {
+		return err
+	}
+
+	// A killed replacement may have left a whole database at NAME.new, which the rewrite turns into
+	// an old copy. Anything else there is unreadable, and the rewrite removes it.
+	unfinished, _ := p.selectInCopies(ctx, []string{backup.ResolveLinks(path) + manifest.FreshSuffix}, sel)
+	p.copies = append(p.copies, unfinished...)
+	return nil
+}
+
+// countOnServer fills in the counts for a database on a server.
+func (p *Plan) countOnServer(ctx context.Context) error {
+	store, server, err := p.openServer()
+	if err != nil {
+		return err
+	}
+	for family, keys := range p.keysByFamily() {
+		values, err := server.EachValue(ctx, family, keys, p.secrets.add)
+		if err != nil {
+			return err
+		}
+		p.values += values
+	}
+
+	err = p.eachTarget(ctx, func(tx engine.Tx, k dbconn.QueuedKey) error {
+		last, err := history.LastVersion(tx, k.Family, k.Key)
+		if last.Rev > 0 {
+			p.keys++
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	// The server's log can hold values of a key that it no longer knows.
+	p.keys = max(p.keys, 1)
+
+	sel, err := selectValues(ctx, store, p.targets, engine.Newest)
+	if err == nil {
+		p.moved = sel.moved
+	}
+	return err
+}
+
+func (p *Plan) openServer() (dbconn.Reader, remote.Store, error) {
+	store, err := p.s.DB.Open(dbconn.ToRead)
+	if err != nil {
+		return nil, nil, err
+	}
+	server, ok := store.(remote.Store)
+	if !ok {
+		return nil, nil, dbpath.ErrOnServer
+	}
+	return store, server, nil
+}
+
+func (p *Plan) keysByFamily() map[string][]string {
+	byFamily := make(map[string][]string)
+	for _, t := range p.targets {
+		byFamily[t.Family] = append(byFamily[t.Family], t.Key)
+	}
+	return byFamily
+}
+
+// eachTarget calls f with each target, in one transaction that reads the committed state.
+func (p *Plan) eachTarget(ctx context.Context, f func(tx engine.Tx, k dbconn.QueuedKey) error) error {
+	return p.s.DB.ViewCommitted(ctx, func(tx engine.Tx) error {
+		for family, keys := range p.keysByFamily() {
+			tx := tx.In(family)
+			for _, key := range prefetch.All(tx, keys) {
+				if err := f(tx, dbconn.QueuedKey{Family: family, Key: key}); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// countCurrent counts the current values. It refuses a key with an open sync conflict, because the
+// user may still want to choose the value that lost, which would be erased.
+func (p *Plan) countCurrent(ctx context.Context) error {
+	conflicts, err := p.conflicts(ctx)
+	if err != nil {
+		return err
+	}
+	if len(conflicts) > 0 {
+		return exit.Refusedf("%s has a sync conflict, and the value that lost would be erased", quote.Word(conflicts[0].Key)).
+			WithHint("take that value or dismiss it first", traces.ConflictCommand(conflicts[0], "conflicts")...)
+	}
+
+	return p.eachTarget(ctx, func(tx engine.Tx, k dbconn.QueuedKey) error {
+		e, err := dbconn.EntryOrNil(tx, k.Key)
+		if e != nil {
+			p.current++
+		}
+		return err
+	})
+}
+
+// conflicts returns the open sync conflicts of the targets.
+func (p *Plan) conflicts(ctx context.Context) (conflicts []syncer.Conflict, err error) {
+	isTarget := make(map[dbconn.QueuedKey]bool)
+	for _, t := range p.targets {
+		isTarget[t.QueuedKey] = t.scope != movedToSecret
+	}
+	err = p.s.DB.ViewCommitted(ctx, func(tx engine.Tx) (err error) {
+		conflicts, err = syncer.Conflicts(tx)
+		return err
+	})
+	isOfOtherKey := func(c syncer.Conflict) bool { return !isTarget[dbconn.QueuedKey{Family: c.Family, Key: c.Key}] }
+	return slices.DeleteFunc(conflicts, isOfOtherKey), err
+}
+
+// IsEmpty reports whether the keys have only the current values that they keep.
+func (p *Plan) IsEmpty() bool {
+	return p.values <= p.current && len(p.moved) == 0 && len(p.copies) == 0
+}
+
+// MayConcernReplica reports whether a replica may have values of the keys that have left the
+// history of the database. It erases them only after Erase, even if the plan is empty.
+func (p *Plan) MayConcernReplica() bool { return p.isTrimmed }
+
+// String describes the values to erase, as in "1 key with 3 values".
+func (p *Plan) String() string {
+	var parts []string
+	switch {
+	case p.values <= p.current:
+	case p.keepsCurrent():
+		parts = append(parts, format.HumanPlural(p.values-p.current, "earlier value")+" of "+format.HumanPlural(p.keys, "key"))
+	default:
+		parts = append(parts, format.HumanPlural(p.keys, "key")+" with "+format.HumanPlural(p.values, "value"))
+	}
+	return strings.Join(append(parts, p.describeElsewhere()...), ", and ")
+}
+
+// describeElsewhere describes the values under old names and in old copies.
+func (p *Plan) describeElsewhere() (parts []string) {
+	if len(p.moved) > 0 {
+		var names []string
+		for _, m := range p.moved {
+			names = append(names, quote.Word(m.Key))
+		}
+		slices.Sort(names)
+		names = slices.Compact(names)
+		under := " under the old name "
+		if len(names) > 1 {
+			under = " under the old names "
+		}
+		parts = append(parts, format.HumanPlural(int64(len(p.moved)), "value")+under+session.JoinFirst(names, int64(len(names))))
+	}
+	for _, c := range p.copies {
+		parts = append(parts, format.HumanPlural(c.values, "value")+" in "+c.path)
+	}
+	return parts
+}
+
+// Erase carries out the plan, and tells the user what it has removed.
+func (p *Plan) Erase(ctx context.Context) error { return p.erase(ctx, p.String()) }
+
+// erase is Erase with the description of the values, which is empty if there are none.
+func (p *Plan) erase(ctx context.Context, what string) error {
+	erase := p.eraseInDirectory
+	if dbpath.IsURL(p.s.Path()) {
+		erase = p.eraseOnServer
+	}
+	if err := erase(ctx); err != nil || what == "" {
+		return err
+	}
+
+	p.s.Note("removed " + what)
+	p.secrets.eraseFromHistory(p.s)
+	noteServerFiles(p.s)
+	return nil
+}
+
+// eraseInDirectory rewrites the old copies of a local database, and then the database.
+func (p *Plan) eraseInDirectory(ctx context.Context) error {
+	s := p.s
+	ctx, end := s.WithProgress(ctx, "forget")
+	defer end()
+
+	// While prepare runs, nobody else can replace the database.
+	prepare := func() ([]engine.Span, error) {
+		spans, err := p.prepareRewrite(ctx)
+		// FUSE and NFS cannot remove the old directory while this process has files of it open.
+		return spans, errors.Join(err, s.DB.CloseStore())
+	}
+	return local.ForgetSpans(ctx, s.Path(), prepare, optionsFor(s, s.Path()))
+}
+
+// prepareRewrite does all that precedes the rewrite of the database, and returns the spans for it.
+func (p *Plan) prepareRewrite(ctx context.Context) ([]engine.Span, error) {
+	// A database that takes no writes, such as a replica, must fail before an old copy is changed.
+	w, err := p.s.DB.Update(ctx, func(engine.Tx) error { return nil })
+	if err != nil {
+		return nil, err
+	}
+	db, err := p.s.Files()
+	if err != nil {
+		return nil, err
+	}
+	if err := p.eraseInCopies(ctx, db, w.Rev); err != nil {
+		return nil, err
+	}
+
+	if !p.keepsCurrent() {
+		w, err = p.s.DB.Update(ctx, p.deleteTargets)
+		if err != nil {
+			return nil, err
+		}
+	}
+	sel, err := selectValues(ctx, db, p.targets, w.Rev)
+	if err != nil {
+		return nil, err
+	}
+	return sel.spans(), nil
+}
+
+// deleteTargets deletes the keys and their sync conflicts. That takes an ordinary commit, because
+// other copies and programs that follow the changes must learn that the keys are gone.
+func (p *Plan) deleteTargets(tx engine.Tx) error {
+	for _, t := range p.targets {
+		doomed, err := syncer.ConflictKeys(tx, t.Family, t.Key)
+		if err != nil {
+			return err
+		}
+		for _, key := range doomed {
+			if err := tx.In(history.ConflictFamily).Delete(key); err != nil {
+				return err
+			}
+		}
+
+		current, err := dbconn.EntryOrNil(tx.In(t.Family), t.Key)
+		if err == nil && current != nil {
+			err = tx.In(t.Family).Delete(t.Key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eraseOnServer erases the values under the old names on a server, and then those of the keys.
+func (p *Plan) eraseOnServer(ctx context.Context) error {
+	store, server, err := p.openServer()
+	if err != nil {
+		return err
+	}
+	sel, err := selectValues(ctx, store, p.targets, engine.Newest)
+	if err != nil {
+		return err
+	}
+	spans := store.(remote.SpanEraser)
+	if err := spans.ForgetSpans(ctx, sel.movedSpans()); err != nil {
+		return err
+	}
+
+	// The targets of forget are all in one column family.
+	switch first := p.targets[0]; first.scope {
+	case allValues:
+		return server.Forget(ctx, first.Family, p.secrets.keys)
+	case earlierValues:
+		return server.ForgetEarlier(ctx, first.Family, p.secrets.keys)
+	}
+	return spans.ForgetSpans(ctx, sel.own)
+}

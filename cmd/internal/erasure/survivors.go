@@ -1,0 +1,112 @@
+package erasure
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/traces"
+	"kvsh/engine/local"
+	"kvsh/engine/manifest"
+	"kvsh/engine/ospath"
+	"kvsh/engine/vfs"
+)
+
+// This file names the places that an erasure does not reach, because they belong to the user, to
+// another database or to a server.
+
+// NoteOtherCopies tells the user which files and databases may keep the values.
+func (p *Plan) NoteOtherCopies(ctx context.Context) {
+	s := p.s
+	if s.Settings.Quiet {
+		return
+	}
+
+	if !dbpath.IsURL(s.Path()) {
+		others := otherCopies(s.Path())
+		if p.keepsCurrent() && len(others) == 0 {
+			s.Note("any earlier snapshots and exports keep the values")
+		}
+		for _, path := range others {
+			s.Note("may still hold the values: " + path)
+		}
+	}
+
+	// An error is ignored, because it does not affect the erasure.
+	store, err := s.DB.Open(dbconn.ToRead)
+	if err != nil {
+		return
+	}
+	if isSynced, _ := dbconn.IsSynced(ctx, store); isSynced {
+		elsewhere := "run forget there too"
+		if p.keepsCurrent() {
+			elsewhere = "sync, and then run forget --keep-current there too"
+		}
+		s.Note("databases that sync with this one keep the old values in their history: " + elsewhere)
+	}
+}
+
+// otherCopies returns the paths of files and directories that may still hold the values after an
+// erasure in the database at path. It skips the folders that it cannot read.
+//
+//   - old copies that the user has renamed, as to NAME-old-KEEP.kv;
+//   - the private copies of the try command;
+//   - the user's own files among its segments and tables, which may be archives of them;
+//   - its backups, in the folder of the database and in backups/ there.
+func otherCopies(path string) (others []string) {
+	database := backups.Identify(path)
+	id := database.DatabaseID()
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = ospath.Named(target)
+	}
+
+	folder := ospath.Dir(path)
+	entries, _ := os.ReadDir(folder)
+	erased, _ := local.OldCopies(path, local.Options{})
+	for _, e := range entries {
+		name := e.Name()
+		isOld := strings.HasPrefix(name, dbpath.Name(path)+"-old-") && strings.HasSuffix(name, filepath.Ext(path))
+		isErased := slices.ContainsFunc(erased, func(old string) bool { return filepath.Base(old) == name })
+		isTried := strings.HasPrefix(name, filepath.Base(path)+traces.TryInfix)
+		if (isOld && !isErased) || isTried {
+			others = append(others, ospath.Join(folder, name))
+		}
+	}
+
+	userFiles, _ := manifest.UserFiles(vfs.At(vfs.OS, path))
+	for _, f := range userFiles {
+		others = append(others, ospath.Join(path, f.Path))
+	}
+
+	for _, dir := range []string{folder, ospath.Join(folder, "backups")} {
+		list, err := backups.List(dir)
+		if err != nil {
+			continue
+		}
+		for _, b := range slices.AppendSeq(list, backups.Unlisted(dir, time.Time{})) {
+			// Name an unreadable backup too, and a backup of any other copy of this database.
+			if b.Err != nil || b.DatabaseID() == id {
+				others = append(others, b.Path)
+			}
+		}
+	}
+	return others
+}
+
+// noteServerFiles says how to remove the erased values from the files of a server.
+func noteServerFiles(s *session.Session) {
+	switch {
+	case !dbpath.IsURL(s.Path()):
+	case strings.HasPrefix(s.Path(), "etcd"):
+		s.Note(`etcd keeps its own old revisions until "etcdctl compaction" and "etcdctl defrag"; its write-ahead log and snapshots may hold the values too`)
+	default:
+		s.Note(`Redis keeps the values in its files until they are rewritten: run "redis-cli bgrewriteaof" and "redis-cli bgsave", also on its replicas`)
+	}
+}
