@@ -113,3 +113,22 @@ func TestLiveImportWarnsOfEachNewField(t *testing.T) {
 		t.Errorf("import says %q, want a line for each of two fields", said)
 	}
 }
+
+// A live import erases the plain text of a batch before it waits for the next one.
+func TestLiveImportErasesPlainTextAtOnce(t *testing.T) {
+	t.Chdir(t.TempDir())
+	succeed(t, "a.kv", "mset", "k1", "plain-1", "k2", "plain-2")
+	in := &lineByLine{lines: []string{`{"key":"k1","value":"plain-1"}` + "\n", `{"key":"k2","value":"plain-2"}` + "\n"}}
+	in.onRead = func(delivered int) {
+		if log := succeed(t, "a.kv", "log"); strings.Count(log, "plain-") != 2-delivered {
+			t.Errorf("after %d lines, the log is %q", delivered, log)
+		}
+	}
+
+	var errs strings.Builder
+	args := strings.Fields("a.kv import --secret --format jsonl --batch 1")
+	streams := terminal.Streams{In: in, Out: io.Discard, Err: &errs, LookupEnv: variables(map[string]string{"HOME": t.TempDir()})}
+	if code := cmd.Run(t.Context(), args, streams); code != 0 {
+		t.Errorf("%q = %d: %s", args, code, &errs)
+	}
+}

@@ -74,7 +74,7 @@ func TestLifeOfALaptop(t *testing.T) {
 	first.expect(`printf 'CARGO_REGISTRY_TOKEN=cio-1\nDB_PASSWORD="pass word"\n' >.env; kvsh app.kv import --secret .env`, 0, "back it up")
 	first.expect("kvsh app.kv import --secret .env; rm .env; cp .config/kvsh/identity ../safe.txt", 0, "0 changed, 2 same")
 	first.expect("echo ghp-2 | kvsh app.kv set --secret --ttl 30d GH_TOKEN -", 0, "")
-	first.follow(first.expect("kvsh app.kv get OLD_TOKEN | kvsh app.kv set --secret OLD_TOKEN", 0, "in plain text"))
+	first.expect("kvsh app.kv get OLD_TOKEN | kvsh app.kv set --secret OLD_TOKEN", 0, "removed the plain text")
 	first.expect("grep -r old-plain-token .", 1, "")
 	first.expect(printTokens, 0, tokens)
 	first.expect(nightly+"; kvsh snapshot verify ../disk", 0, "4 secrets, and your identity decrypts all of them")

@@ -276,11 +276,11 @@ func preview(ctx context.Context, s *session.Session, keys, inPlace []dbconn.Que
 
 // describePlainText is String for the targets of encryptions.
 func (p *Plan) describePlainText() string {
-	what := "the plain text and the earlier values of " + nameKeys(p.targets[0].Key, p.keys)
-	for _, part := range p.describeElsewhere() {
-		what += ", and " + part
+	own := "the plain text of " + nameKeys(p.targets[0].Key, p.keys)
+	if p.values > p.current {
+		own += " (" + format.HumanPlural(p.values-p.current, "earlier value") + ")"
 	}
-	return what
+	return listOf(append([]string{own}, p.describeElsewhere()...))
 }
 
 // nameKeys names the first of n keys if it is the only one, and otherwise counts them.

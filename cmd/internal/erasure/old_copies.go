@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -44,7 +43,7 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 	for _, path := range slices.Backward(paths) {
 		sel, values, err := p.selectInCopy(ctx, path, main.kept, moved)
 		if err != nil {
-			return nil, copyError(ctx, path, err)
+			return nil, p.copyError(ctx, path, err)
 		}
 		if values > 0 {
 			copies = slices.Insert(copies, 0, oldCopy{path, sel.spans(), values})
@@ -118,8 +117,9 @@ func findEqual(ctx context.Context, db *local.DB, wanted, known []storedValue) (
 	return found, nil
 }
 
-// eraseInCopies erases the values in the old copies of db. upTo is as for selectValues.
-func (p *Plan) eraseInCopies(ctx context.Context, db *local.DB, upTo engine.Rev) error {
+// eraseInCopies erases the values in the old copies of the database. An old copy shares the lock
+// that a rewrite of the database holds, so this cannot be a step of that rewrite.
+func (p *Plan) eraseInCopies(ctx context.Context) error {
 	// The rewrite of a copy may give an old name to a directory that an earlier kill has left.
 	var done []string
 	for {
@@ -128,34 +128,59 @@ func (p *Plan) eraseInCopies(ctx context.Context, db *local.DB, upTo engine.Rev)
 		if err != nil || len(paths) == 0 {
 			return err
 		}
-		done = append(done, paths...)
 
-		main, err := selectValues(ctx, db, p.targets, upTo)
-		if err != nil {
+		err = p.eraseInEach(ctx, paths)
+		if err == nil {
+			done = append(done, paths...)
+		} else if ctx.Err() != nil || !p.s.DB.RefreshIfReplaced(err) {
 			return err
-		}
-		copies, err := p.selectInCopies(ctx, paths, main)
-		if err != nil {
-			return err
-		}
-		for _, c := range copies {
-			spans := func() ([]engine.Span, error) { return c.spans, nil }
-			if err := local.ForgetSpans(ctx, c.path, spans, optionsFor(p.s, c.path)); err != nil {
-				return copyError(ctx, c.path, err)
-			}
 		}
 	}
 }
 
-// copyError returns the error for an old copy that cannot be read or rewritten.
-func copyError(ctx context.Context, path string, err error) error {
-	if _, statErr := os.Stat(path); errors.Is(statErr, os.ErrNotExist) {
-		// A running forget had this name for a moment, or the user has removed the copy.
-		return engine.ErrReplaced
-	}
-	if ctx.Err() != nil {
+// eraseInEach erases the values in the old copies at some paths, oldest first.
+func (p *Plan) eraseInEach(ctx context.Context, paths []string) error {
+	db, err := p.s.Files()
+	if err != nil {
 		return err
 	}
+	main, err := selectValues(ctx, db, p.targets, engine.Newest)
+	if err != nil {
+		return err
+	}
+	copies, err := p.selectInCopies(ctx, paths, main)
+	if err != nil {
+		return err
+	}
+
+	for _, c := range copies {
+		prepare := func() ([]engine.Span, error) { return c.spans, p.checkIsOldCopy(c.path) }
+		if err := local.ForgetSpans(ctx, c.path, prepare, optionsFor(p.s, c.path)); err != nil {
+			return p.copyError(ctx, c.path, err)
+		}
+	}
+	return nil
+}
+
+// checkIsOldCopy returns engine.ErrReplaced if path is no longer an old copy. A running forget uses
+// such a name for a moment.
+func (p *Plan) checkIsOldCopy(path string) error {
+	paths, err := local.OldCopies(p.s.Path(), local.Options{})
+	if err == nil && !slices.Contains(paths, path) {
+		return engine.ErrReplaced
+	}
+	return err
+}
+
+// copyError returns the error for an old copy that cannot be read or rewritten.
+func (p *Plan) copyError(ctx context.Context, path string, err error) error {
+	if err := p.checkIsOldCopy(path); err != nil {
+		return err
+	}
+	if ctx.Err() != nil || errors.Is(err, engine.ErrBusy) || errors.Is(err, engine.ErrReplaced) {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+
 	// The error is not wrapped, because its usual advice would be about the wrong database.
 	return &exit.Error{
 		Code: exit.IO,

@@ -1,10 +1,12 @@
 package erasure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
@@ -271,8 +273,11 @@ func (p *Plan) String() string {
 	default:
 		parts = append(parts, format.HumanPlural(p.keys, "key")+" with "+format.HumanPlural(p.values, "value"))
 	}
-	return strings.Join(append(parts, p.describeElsewhere()...), ", and ")
+	return listOf(append(parts, p.describeElsewhere()...))
 }
+
+// listOf joins phrases that may contain commas and the word "and".
+func listOf(parts []string) string { return strings.Join(parts, ", plus ") }
 
 // describeElsewhere describes the values under old names and in old copies.
 func (p *Plan) describeElsewhere() (parts []string) {
@@ -320,46 +325,60 @@ func (p *Plan) eraseInDirectory(ctx context.Context) error {
 	ctx, end := s.WithProgress(ctx, "forget")
 	defer end()
 
+	// The deletes are committed once, and values that others write after them stay.
+	commitDeletes := sync.OnceValues(func() (dbconn.WriteResult, error) { return s.DB.Update(ctx, p.deleteTargets) })
+	if len(p.copies) > 0 {
+		if err := p.beginRewrite(ctx, commitDeletes); err != nil {
+			return err
+		}
+	}
+	if err := p.eraseInCopies(ctx); err != nil {
+		return err
+	}
+
 	// While prepare runs, nobody else can replace the database.
 	prepare := func() ([]engine.Span, error) {
-		spans, err := p.prepareRewrite(ctx)
+		w, err := commitDeletes()
+		if err != nil {
+			return nil, err
+		}
+		store, err := s.DB.OpenCurrent(ctx)
+		if err != nil {
+			return nil, err
+		}
+		sel, err := selectValues(ctx, store, p.targets, w.Rev)
+		if err != nil {
+			return nil, err
+		}
 		// FUSE and NFS cannot remove the old directory while this process has files of it open.
-		return spans, errors.Join(err, s.DB.CloseStore())
+		return sel.spans(), s.DB.CloseStore()
 	}
 	return local.ForgetSpans(ctx, s.Path(), prepare, optionsFor(s, s.Path()))
 }
 
-// prepareRewrite does all that precedes the rewrite of the database, and returns the spans for it.
-func (p *Plan) prepareRewrite(ctx context.Context) ([]engine.Span, error) {
-	// A database that takes no writes, such as a replica, must fail before an old copy is changed.
-	w, err := p.s.DB.Update(ctx, func(engine.Tx) error { return nil })
-	if err != nil {
-		return nil, err
+// beginRewrite takes the first steps of a rewrite, up to its commit, and then abandons it. So no
+// old copy is changed if the database refuses these steps, as a mount point or a replica does. They
+// also turn a database at NAME.new into an old copy.
+func (p *Plan) beginRewrite(ctx context.Context, commit func() (dbconn.WriteResult, error)) error {
+	errAbandoned := errors.New("the rewrite was abandoned")
+	prepare := func() ([]engine.Span, error) {
+		_, err := commit()
+		return nil, cmp.Or(err, errAbandoned)
 	}
-	db, err := p.s.Files()
-	if err != nil {
-		return nil, err
+	err := local.ForgetSpans(ctx, p.s.Path(), prepare, optionsFor(p.s, p.s.Path()))
+	if errors.Is(err, errAbandoned) {
+		return nil
 	}
-	if err := p.eraseInCopies(ctx, db, w.Rev); err != nil {
-		return nil, err
-	}
-
-	if !p.keepsCurrent() {
-		w, err = p.s.DB.Update(ctx, p.deleteTargets)
-		if err != nil {
-			return nil, err
-		}
-	}
-	sel, err := selectValues(ctx, db, p.targets, w.Rev)
-	if err != nil {
-		return nil, err
-	}
-	return sel.spans(), nil
+	return err
 }
 
-// deleteTargets deletes the keys and their sync conflicts. That takes an ordinary commit, because
-// other copies and programs that follow the changes must learn that the keys are gone.
+// deleteTargets deletes the keys and their sync conflicts, unless the keys keep their values. That
+// takes an ordinary commit, because other copies and programs that follow the changes must learn
+// that the keys are gone.
 func (p *Plan) deleteTargets(tx engine.Tx) error {
+	if p.keepsCurrent() {
+		return nil
+	}
 	for _, t := range p.targets {
 		doomed, err := syncer.ConflictKeys(tx, t.Family, t.Key)
 		if err != nil {
