@@ -82,4 +82,14 @@ var importMutants = []mutant{
 		old: "\tif s.Appends {", new: "\tif false {",
 		tests: "^TestShellAppendsWholeExport$",
 	},
+	{
+		name: "import: a batch is repeated after a forget", promise: "a live import loses no record", file: "cmd/internal/dbconn/replaced.go",
+		old: `if !mayRepeat {`, new: `if !mayRepeat || true {`,
+		tests: "^TestLoadRepeatableSurvivesAForget$",
+	},
+	{
+		name: "import: a live import warns at once", promise: "no field is dropped in silence", file: "cmd/importexport/import_load.go",
+		old: `l.o.IsLive && !batch.IsLast()`, new: `false`,
+		tests: "^TestLiveImportWarnsAtOnce$",
+	},
 }
