@@ -67,7 +67,8 @@ func importLive(t *testing.T, flags string, lines []string, onRead func(delivere
 	return errs.String()
 }
 
-// A live import stores every record, although the database is replaced between or within its batches.
+// A live import stores every record, although the database is replaced between or within its
+// batches.
 func TestLiveImportSurvivesAReplacement(t *testing.T) {
 	for _, batch := range []int{1, 2, 10} {
 		t.Chdir(t.TempDir())

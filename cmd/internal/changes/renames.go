@@ -183,8 +183,8 @@ func (r *RenameSearch) LikelySource(commit engine.Commit, target string) (string
 	return "", nil
 }
 
-// candidatesIn returns the deleted keys of a commit whose names are most like target, best first. There are none if the commit
-// has deleted target itself.
+// candidatesIn returns the deleted keys of a commit whose names are most like target, best first.
+// There are none if the commit has deleted target itself.
 func (r *RenameSearch) candidatesIn(commit engine.Commit, target string) (best []string, _ error) {
 	byLikeness := func(a, b string) int { return compareLikeness(a, b, target) }
 	for w, err := range commit.Writes {

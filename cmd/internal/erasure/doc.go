@@ -12,5 +12,6 @@
 // after a failure or a kill, the database still shows what has to be erased, and the same command
 // finishes the job.
 //
-// A [Plan] describes and carries out one erasure. encrypted.go decides when a secret needs one.
+// A [Plan] describes one erasure, and erase.go carries it out. encrypted.go decides when a secret
+// needs one.
 package erasure

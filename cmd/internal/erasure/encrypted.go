@@ -288,7 +288,7 @@ func nameKeys(first string, n int64) string {
 	if n <= 1 {
 		return quote.Word(first)
 	}
-	return format.Plural(n, "key")
+	return format.HumanPlural(n, "key")
 }
 
 // notErasedError returns the error of a command that has committed its secrets, and then failed to

@@ -1,12 +1,10 @@
 package erasure
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
@@ -298,130 +296,4 @@ func (p *Plan) describeElsewhere() (parts []string) {
 		parts = append(parts, format.HumanPlural(c.values, "value")+" in "+c.path)
 	}
 	return parts
-}
-
-// Erase carries out the plan, and tells the user what it has removed.
-func (p *Plan) Erase(ctx context.Context) error { return p.erase(ctx, p.String()) }
-
-// erase is Erase with the description of the values, which is empty if there are none.
-func (p *Plan) erase(ctx context.Context, what string) error {
-	erase := p.eraseInDirectory
-	if dbpath.IsURL(p.s.Path()) {
-		erase = p.eraseOnServer
-	}
-	if err := erase(ctx); err != nil || what == "" {
-		return err
-	}
-
-	p.s.Note("removed " + what)
-	p.secrets.eraseFromHistory(p.s)
-	noteServerFiles(p.s)
-	return nil
-}
-
-// eraseInDirectory rewrites the old copies of a local database, and then the database.
-func (p *Plan) eraseInDirectory(ctx context.Context) error {
-	s := p.s
-	ctx, end := s.WithProgress(ctx, "forget")
-	defer end()
-
-	// The deletes are committed once, and values that others write after them stay.
-	commitDeletes := sync.OnceValues(func() (dbconn.WriteResult, error) { return s.DB.Update(ctx, p.deleteTargets) })
-	if len(p.copies) > 0 {
-		if err := p.beginRewrite(ctx, commitDeletes); err != nil {
-			return err
-		}
-	}
-	if err := p.eraseInCopies(ctx); err != nil {
-		return err
-	}
-
-	// While prepare runs, nobody else can replace the database.
-	prepare := func() ([]engine.Span, error) {
-		w, err := commitDeletes()
-		if err != nil {
-			return nil, err
-		}
-		store, err := s.DB.OpenCurrent(ctx)
-		if err != nil {
-			return nil, err
-		}
-		sel, err := selectValues(ctx, store, p.targets, w.Rev)
-		if err != nil {
-			return nil, err
-		}
-		// FUSE and NFS cannot remove the old directory while this process has files of it open.
-		return sel.spans(), s.DB.CloseStore()
-	}
-	return local.ForgetSpans(ctx, s.Path(), prepare, optionsFor(s, s.Path()))
-}
-
-// beginRewrite takes the first steps of a rewrite, up to its commit, and then abandons it. So no
-// old copy is changed if the database refuses these steps, as a mount point or a replica does. They
-// also turn a database at NAME.new into an old copy.
-func (p *Plan) beginRewrite(ctx context.Context, commit func() (dbconn.WriteResult, error)) error {
-	errAbandoned := errors.New("the rewrite was abandoned")
-	prepare := func() ([]engine.Span, error) {
-		_, err := commit()
-		return nil, cmp.Or(err, errAbandoned)
-	}
-	err := local.ForgetSpans(ctx, p.s.Path(), prepare, optionsFor(p.s, p.s.Path()))
-	if errors.Is(err, errAbandoned) {
-		return nil
-	}
-	return err
-}
-
-// deleteTargets deletes the keys and their sync conflicts, unless the keys keep their values. That
-// takes an ordinary commit, because other copies and programs that follow the changes must learn
-// that the keys are gone.
-func (p *Plan) deleteTargets(tx engine.Tx) error {
-	if p.keepsCurrent() {
-		return nil
-	}
-	for _, t := range p.targets {
-		doomed, err := syncer.ConflictKeys(tx, t.Family, t.Key)
-		if err != nil {
-			return err
-		}
-		for _, key := range doomed {
-			if err := tx.In(history.ConflictFamily).Delete(key); err != nil {
-				return err
-			}
-		}
-
-		current, err := dbconn.EntryOrNil(tx.In(t.Family), t.Key)
-		if err == nil && current != nil {
-			err = tx.In(t.Family).Delete(t.Key)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// eraseOnServer erases the values under the old names on a server, and then those of the keys.
-func (p *Plan) eraseOnServer(ctx context.Context) error {
-	store, server, err := p.openServer()
-	if err != nil {
-		return err
-	}
-	sel, err := selectValues(ctx, store, p.targets, engine.Newest)
-	if err != nil {
-		return err
-	}
-	spans := store.(remote.SpanEraser)
-	if err := spans.ForgetSpans(ctx, sel.movedSpans()); err != nil {
-		return err
-	}
-
-	// The targets of forget are all in one column family.
-	switch first := p.targets[0]; first.scope {
-	case allValues:
-		return server.Forget(ctx, first.Family, p.secrets.keys)
-	case earlierValues:
-		return server.ForgetEarlier(ctx, first.Family, p.secrets.keys)
-	}
-	return spans.ForgetSpans(ctx, sel.own)
 }

@@ -44,7 +44,8 @@ func (x *erasedSecrets) add(value []byte) {
 	}
 }
 
-// eraseFromHistory removes the commands that reveal a secret from the history of the interactive shell.
+// eraseFromHistory removes the commands that reveal a secret from the history of the interactive
+// shell.
 func (x *erasedSecrets) eraseFromHistory(s *session.Session) {
 	// Under try, the real database still has the values.
 	if s.TriedCopy() != "" {
@@ -96,8 +97,8 @@ func memoize(match func(line string) bool) func(line string) bool {
 	}
 }
 
-// revealedBy reports whether a line contains one of the values, or tries to set one of the keys. A failed attempt may
-// hold a variant of the value that the database never saw.
+// revealedBy reports whether a line contains one of the values, or tries to set one of the keys. A
+// failed attempt may hold a variant of the value that the database never saw.
 func (x *erasedSecrets) revealedBy(line string) bool {
 	// Collect the words of the line both as typed and as the shell parses them. The former still
 	// work if the line has a syntax error.

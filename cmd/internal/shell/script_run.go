@@ -69,7 +69,7 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 	return withDeferredErasure(ctx, s, func() error { return r.runCommands(ctx, s, words.NewScript(name, queue), queue, run) })
 }
 
-// runCommands runs the commands of a script that is read through queue. Its result is as for script.
+// runCommands runs the commands of a script that is read through queue. It returns as script does.
 func (r *Runner) runCommands(ctx context.Context, s *session.Session, commands *words.Script, queue *writeQueue, run *scriptRun) error {
 	for {
 		c, readErr := commands.Next()
