@@ -476,3 +476,23 @@ func TestReceiveFirstVersion(t *testing.T) {
 		t.Errorf("Receive from a running sender = %v, want a refusal", err)
 	}
 }
+
+// A last write that ends by expiry becomes a delete, from which a synced copy learns that the key
+// is gone.
+func TestForgetOfExpiringValue(t *testing.T) {
+	w := newForgetWorld(t)
+	w.with(w.source, func(db *DB) error {
+		return db.Update(t.Context(), func(tx engine.Tx) error {
+			return tx.SetExpiring("token", []byte("x"), tx.Now().Add(time.Millisecond))
+		})
+	})
+	w.forgetKey("token")
+	w.with(w.source, func(db *DB) error {
+		for e, err := range db.StoredVersions(t.Context(), "", "token") {
+			if err == nil && e.Deleted && e.Rev == 1 {
+				return nil
+			}
+		}
+		return errors.New("the key has no delete at revision 1")
+	})
+}
