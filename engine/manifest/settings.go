@@ -49,6 +49,7 @@ var scopes = [...]struct {
 	{"replica.behind", InClone | AfterErasure},
 	{"replica.compared", InClone | AfterErasure},
 	{"replica.first", InClone | AfterErasure},
+	{"replica.forgotten", InClone | AfterErasure},
 
 	// Readers need these settings to tell unknown data from absent data. A snapshot gets only the
 	// gaps and erasures of its own revisions. An erasure names its key until the history is trimmed.
