@@ -28,9 +28,8 @@ type streamReader struct {
 	databaseID   [16]byte
 	readsAnswers bool // whether the sender listens to the receiver
 
-	// readStart sets these fields.
-	families []string     // some of the sender's column families; see writeFamilies
-	notes    []forgetNote // the sender's forgets
+	// notes are the sender's forgets. readStart sets them.
+	notes []forgetNote
 
 	// last is the newest commit that has arrived completely. At first, it is the commit after which
 	// the stream starts.
@@ -68,10 +67,6 @@ func openStream(in io.Reader) (*streamReader, error) {
 func (r *streamReader) readStart() (senderNewest engine.Rev, err error) {
 	var encodedNotes []byte
 	kind, content, err := r.readPart()
-	for err == nil && kind == partFamily {
-		r.families = append(r.families, string(content))
-		kind, content, err = r.readPart()
-	}
 	for err == nil && kind == partNotes {
 		encodedNotes = append(encodedNotes, content...)
 		kind, content, err = r.readPart()

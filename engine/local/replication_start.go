@@ -55,7 +55,6 @@ func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev) (after,
 	if !needsSnapshot(receiverRev, after) {
 		notes = notesAfter(notes, s.receiverNote)
 	}
-	s.writeFamilies(ctx)
 	if err := s.writeNotes(notes); err != nil {
 		return 0, 0, err
 	}

@@ -2,9 +2,6 @@ package manifest
 
 import "kvsh/engine/setting"
 
-// feedKeep is the stored value of history.keep that the first import of a feed sets.
-const feedKeep = "3650d"
-
 // KeepSettingsOf prepares m, which has the settings of a snapshot, to replace the database whose
 // manifest is old. The settings that the user has set there stay, because going back to older data
 // must not undo a later choice of how to protect it.
@@ -22,7 +19,7 @@ func (m *Manifest) KeepSettingsOf(old *Manifest) {
 
 	current, saved := old.Setting(setting.Keep, ""), m.Setting(setting.Keep, "")
 	switch {
-	case current == feedKeep && saved != "" && !isSameDatabase:
+	case current == setting.StoredFeedKeep && saved != "" && !isSameDatabase:
 		// The job of a lost feed has begun a new database, whose retention nobody has chosen.
 	case current != "", isSameDatabase && isBelowDefaultKeep(saved):
 		m.Set(setting.Keep, current)
@@ -32,6 +29,5 @@ func (m *Manifest) KeepSettingsOf(old *Manifest) {
 // isBelowDefaultKeep reports whether a stored value of history.keep is shorter than the default.
 func isBelowDefaultKeep(stored string) bool {
 	keep, err := setting.ParseKeep(stored)
-	defaultKeep, _ := setting.ParseKeep(setting.DefaultKeep)
-	return err == nil && keep < defaultKeep
+	return err == nil && keep < setting.DefaultKeepSpan
 }

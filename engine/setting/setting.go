@@ -48,17 +48,19 @@ const HistoryLimit = 1 << 30
 // force. Ten years that the user has chosen are stored in another spelling; see Stored.
 const FeedKeep = "feed"
 
-const (
-	tenYears       = 10 * 365 * day
-	storedFeedKeep = "3650d"
-)
+// StoredFeedKeep is FeedKeep as a manifest stores it.
+const StoredFeedKeep = "3650d"
+
+// DefaultKeepSpan is DefaultKeep as a duration.
+const DefaultKeepSpan = 7 * day
+
+const tenYears = 10 * 365 * day
 
 // IsRaised reports whether a stored value of Keep is longer than the default by the user's choice.
 // Releases before 2.0 stored a user's ten years like FeedKeep, so that value does not count.
 func IsRaised(stored string) bool {
 	keep, err := ParseKeep(stored)
-	usual, _ := ParseKeep(DefaultKeep)
-	return err == nil && keep > usual && stored != storedFeedKeep
+	return err == nil && keep > DefaultKeepSpan && stored != StoredFeedKeep
 }
 
 // Defaults lists every setting with its default value.
@@ -103,7 +105,7 @@ func Stored(name, value string) (string, error) {
 		return value, err
 	}
 	if value == FeedKeep {
-		return storedFeedKeep, nil
+		return StoredFeedKeep, nil
 	}
 	keep, err := ParseKeep(value)
 	if err != nil {

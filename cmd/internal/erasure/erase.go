@@ -8,7 +8,6 @@ import (
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
@@ -126,8 +125,7 @@ func (p *Plan) eraseOnServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	spans := store.(remote.SpanEraser)
-	if err := spans.ForgetSpans(ctx, sel.movedSpans()); err != nil {
+	if err := server.ForgetSpans(ctx, sel.movedSpans()); err != nil {
 		return err
 	}
 
@@ -138,5 +136,5 @@ func (p *Plan) eraseOnServer(ctx context.Context) error {
 	case earlierValues:
 		return server.ForgetEarlier(ctx, first.Family, p.secrets.keys)
 	}
-	return spans.ForgetSpans(ctx, sel.own)
+	return server.ForgetSpans(ctx, sel.own)
 }

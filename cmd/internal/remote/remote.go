@@ -30,6 +30,8 @@ type Store interface {
 	UpdateConcurrently(ctx context.Context, fn func(engine.Tx) error) error
 	// LoadComputed is a bulk load of writes that depend on the database.
 	LoadComputed(ctx context.Context, compute func(engine.Tx) iter.Seq2[engine.Write, error]) (engine.LoadResult, error)
+	// ForgetSpans erases selected versions of keys.
+	ForgetSpans(ctx context.Context, spans []engine.Span) error
 	// CheckCreate returns an error if the database does not exist, and must not be created.
 	CheckCreate(ctx context.Context) error
 	// HasForeignKey reports whether another program keeps a key of this name on the server.

@@ -5,12 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/history"
 )
-
-var _ remote.SpanEraser = (*Store)(nil)
 
 // ForgetSpans erases the values in some spans from the log. A later write must have replaced each
 // of them. If ForgetSpans is interrupted, calling it again finishes the job.
