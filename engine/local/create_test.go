@@ -1,9 +1,11 @@
 package local
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"kvsh/engine"
@@ -11,8 +13,24 @@ import (
 	"kvsh/engine/manifest"
 )
 
-// Even if the path leads elsewhere by the time of the first write, no data is overwritten there.
+// onLockWait is a context that calls a function when a writer asks it how long to wait for a lock.
+type onLockWait struct {
+	context.Context
+	call func()
+}
+
+func (c onLockWait) Value(key any) any {
+	if manifest.WithLockWait(context.Background(), 0).Value(key) != nil {
+		c.call()
+	}
+	return c.Context.Value(key)
+}
+
+// Even if the path leads elsewhere during the first write, no data is overwritten there.
 func TestCreateInspectsTheDirectoryThatItHolds(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux can hold a directory")
+	}
 	for _, hasManifest := range []bool{true, false} {
 		occupied := filepath.Join(t.TempDir(), "t.kv")
 		if err := engine.Set(t.Context(), openTest(t, occupied, Options{}), "k", nil); err != nil {
@@ -24,9 +42,18 @@ func TestCreateInspectsTheDirectoryThatItHolds(t *testing.T) {
 			}
 		}
 
-		db := openTest(t, filepath.Join(t.TempDir(), "new.kv"), Options{})
-		db.path = occupied // db.dir still finds no database.
-		if err := db.create(t.Context()); err == nil {
+		// The link leads to the occupied directory only until create has opened that.
+		empty, link := t.TempDir(), filepath.Join(t.TempDir(), "new.kv")
+		pointTo := func(dir string) {
+			_ = os.Remove(link) // It does not exist at first.
+			if err := os.Symlink(dir, link); err != nil {
+				t.Fatal(err)
+			}
+		}
+		pointTo(empty)
+		db := openTest(t, link, Options{})
+		pointTo(occupied)
+		if err := db.create(onLockWait{t.Context(), func() { pointTo(empty) }}); err == nil {
 			t.Error("create = nil, want an error")
 		}
 		if records, err := os.ReadFile(filepath.Join(occupied, log.Dir, log.SegmentName(1))); len(records) == 0 {
