@@ -13,6 +13,9 @@ import (
 const (
 	undoFamily = ".undo"
 	undoKey    = "last"
+
+	// localKey is written by each commit that has called MarkLocal.
+	localKey = "local"
 )
 
 // A note is a line of words, such as "3 3 false 1 4 range merge":
@@ -184,3 +187,7 @@ func IsUndo(ctx context.Context, db engine.Store, rev engine.Rev) (isUndo bool, 
 	})
 	return isUndo, err
 }
+
+// MarkLocal records that a transaction is a write of this database, although it writes to
+// SyncFamily. Undo would otherwise take it for a sync, and skip it.
+func MarkLocal(tx engine.Tx) error { return tx.In(undoFamily).Set(localKey, nil) }

@@ -1,16 +1,18 @@
 package syncer
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 )
 
 // A Rewriter stores the same information in another form, as when a secret is encrypted with a new
 // key. As an ordinary write, that would beat every earlier change in another copy. So a Rewriter
-// gives the write the lowest version that beats the write it replaces, and it loses to all that are
-// concurrent with it.
+// gives the write the lowest version that beats the write it replaces, and it loses to every change
+// that would have beaten that write.
 type Rewriter struct {
 	// store is nil if the store was never synced.
 	store *storeEnd
@@ -70,5 +72,5 @@ func (r Rewriter) writeMetadata(tx engine.Tx, w *engine.Write) (cost int, _ erro
 	meta.setParent(&parent.metadata, state.writer)
 
 	entry := meta.asWrite(tx.Now(), r.store.keep)
-	return meta.cost(), entry.Apply(tx.In(syncFamily))
+	return meta.cost(), cmp.Or(entry.Apply(tx.In(syncFamily)), history.MarkLocal(tx))
 }
