@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
@@ -93,7 +94,7 @@ func oldNamesOf(fsys vfs.FS, path string) (paths []string, _ error) {
 	parent := ospath.Dir(path)
 	entries, err := fsys.ReadDir(parent)
 	if errors.Is(err, fs.ErrPermission) {
-		// Whoever may not read the directory cannot have replaced a database in it either.
+		// A process that may not read the directory cannot replace a database in it either.
 		return nil, nil
 	}
 	for _, e := range entries {
@@ -115,7 +116,9 @@ func FinishForget(ctx context.Context, path string, o Options) error {
 		return err
 	}
 	for _, successor := range append([]string{path}, named...) {
-		if err := removeLeftoverOf(ctx, successor, &o); err != nil {
+		// An old copy that may not be read fails later, if it has to be erased.
+		err := removeLeftoverOf(ctx, successor, &o)
+		if err != nil && (successor == path || !errors.Is(err, fs.ErrPermission)) {
 			return err
 		}
 	}
@@ -131,8 +134,11 @@ func removeLeftoverOf(ctx context.Context, path string, o *Options) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err != nil {
+	if errors.Is(err, engine.ErrBusy) {
 		return fmt.Errorf("another forget is running: %w", err)
+	}
+	if err != nil {
+		return err
 	}
 
 	id, err := vfs.ReadFrom(dir, leftoverFile, 0)

@@ -113,3 +113,9 @@ func Holds(value, plain []byte, identities []age.Identity) bool {
 	decrypted, err := Decrypt(value, identities)
 	return err == nil && bytes.Equal(decrypted, plain)
 }
+
+// IsSameText reports whether the plain text of a secret stands for a stored value. A final newline
+// does not count, because echo adds one.
+func IsSameText(plain, stored []byte) bool {
+	return bytes.Equal(bytes.TrimSuffix(plain, []byte("\n")), bytes.TrimSuffix(stored, []byte("\n")))
+}

@@ -1,11 +1,11 @@
 package erasure
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -18,6 +18,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/table"
 	"kvsh/format"
 	"kvsh/format/secret"
 )
@@ -179,8 +180,11 @@ func findEncryption(ctx context.Context, s *session.Session, store dbconn.Reader
 			if !ok {
 				return e, false, nil
 			}
-		case !v.Deleted && bytes.Equal(v.Value, plain) && secret.Holds(newer.Value, plain, s.Keys.AtHand()):
-			return session.Encryption{QueuedKey: k, Rev: newer.Rev, Stamp: newer.Stamp, Found: time.Now()}, true, nil
+		case !v.Deleted && isPlain(v.Value):
+			// Only the newest plain value counts, because an erasure further back would leave it.
+			replacement, isSecret := decrypt(s, newer)
+			ok = isSecret && secret.IsSameText(replacement, v.Value) && secret.IsSameText(plain, v.Value)
+			return session.Encryption{QueuedKey: k, Rev: newer.Rev, Stamp: newer.Stamp, Found: time.Now()}, ok, nil
 		}
 		newer = v
 	}
@@ -240,12 +244,33 @@ func erasePlainText(ctx context.Context, s *session.Session, encryptions []sessi
 
 	p, err := newPlan(ctx, s, targetsOf(encryptions))
 	if err == nil {
+		err = p.checkQuarantines()
+	}
+	if err == nil {
 		err = p.erase(ctx, p.describePlainText())
 	}
 	if err != nil {
 		return notErasedError(s, keysOf(encryptions), err)
 	}
 	p.NoteOtherCopies(ctx)
+	return nil
+}
+
+// checkQuarantines returns an error if the erasure would remove a table in quarantine/, which may be
+// the only copy of other keys' writes. Unlike forget, an encryption has not been confirmed.
+func (p *Plan) checkQuarantines() error {
+	paths := []string{p.s.Path()}
+	for _, c := range p.copies {
+		paths = append(paths, c.path)
+	}
+	for _, path := range paths {
+		for _, file := range quarantinedIn(path) {
+			if filepath.Ext(file) == table.Suffix {
+				return exit.Refusedf("that would also remove %s, which has writes that are not in the database", file).
+					WithHint("review that table with check, and delete it")
+			}
+		}
+	}
 	return nil
 }
 
@@ -267,6 +292,9 @@ func preview(ctx context.Context, s *session.Session, keys, inPlace []dbconn.Que
 		targets = append(targets, target{QueuedKey: k, scope: plainValues})
 	}
 	p, err := newPlan(ctx, s, targets)
+	if err == nil {
+		err = p.checkQuarantines()
+	}
 	if err != nil {
 		return &exit.Error{Code: exit.IO, Err: fmt.Errorf("the plain text could not be erased: %w", err)}
 	}

@@ -71,7 +71,7 @@ func (p *Plan) eraseInDirectory(ctx context.Context) error {
 }
 
 // beginRewrite takes the first steps of a rewrite, up to its commit, and then abandons it. So no
-// old copy is changed if the database refuses these steps, as a mount point or a replica does. They
+// old copy is changed if the database refuses these steps, as a mount point does. They
 // also turn a database at NAME.new into an old copy.
 func (p *Plan) beginRewrite(ctx context.Context, commit func() (dbconn.WriteResult, error)) error {
 	errAbandoned := errors.New("the rewrite was abandoned")

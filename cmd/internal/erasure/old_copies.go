@@ -24,6 +24,9 @@ import (
 //   - all values of a target, except a current value that the database keeps too;
 //   - a value that was moved to a target, under its old name. The rename may be in the history of
 //     the same copy, of a later copy, or of the database.
+//
+// An encryption has not been confirmed, so it spares what may exist nowhere else: a current value
+// that the database does not erase too, and all such values in the copy of an unrelated database.
 
 // An oldCopy is an old copy that has values to erase.
 type oldCopy struct {
@@ -41,7 +44,7 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 
 	moved := slices.Clone(main.moved)
 	for _, path := range slices.Backward(paths) {
-		sel, values, err := p.selectInCopy(ctx, path, main.kept, moved)
+		sel, values, err := p.selectInCopy(ctx, path, main, moved)
 		if err != nil {
 			return nil, p.copyError(ctx, path, err)
 		}
@@ -53,16 +56,29 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 	return copies, nil
 }
 
-// selectInCopy returns what to erase in the old copy at path, and the number of these values. kept
-// and moved are as in the selections of later databases.
+// selectInCopy returns what to erase in the old copy at path, and the number of these values. main
+// is the selection in the database, and moved has the moved values of all later databases.
 func (p *Plan) selectInCopy(
-	ctx context.Context, path string, kept map[dbconn.QueuedKey]changes.ValueSum, moved []storedValue,
+	ctx context.Context, path string, main *selection, moved []storedValue,
 ) (sel *selection, values int64, err error) {
 	db, err := local.Open(path, local.Options{ReadOnly: true, MustExist: true})
 	if err != nil {
 		return nil, 0, err
 	}
 	defer db.Close()
+
+	// The targets are either all of forget, or all of encryptions.
+	isEncryption := p.targets[0].scope != allValues && p.targets[0].scope != earlierValues
+	if isEncryption && !isSameDatabase(db.Source(), main.source) {
+		sel = &selection{}
+		sel.moved, err = findEqual(ctx, db, slices.Concat(main.erased, moved), nil)
+		return sel, int64(len(sel.moved)), err
+	}
+	isErasedInMain := make(map[storedValue]bool)
+	for _, v := range main.erased {
+		v.Rev = 0
+		isErasedInMain[v] = true
+	}
 
 	sel = &selection{}
 	var erased []storedValue
@@ -75,8 +91,13 @@ func (p *Plan) selectInCopy(
 			return nil, 0, err
 		}
 		span := engine.Span{Family: t.Family, Key: t.Key, Last: engine.Newest}
-		if sum, ok := kept[t.QueuedKey]; ok && len(versions) > 0 && !versions[0].Deleted && versions[0].sum == sum {
-			span.Keep = versions[0].Rev
+		if len(versions) > 0 && !versions[0].Deleted {
+			current := versions[0]
+			kept, hasKept := main.kept[t.QueuedKey]
+			isOnlyHere := !isErasedInMain[storedValue{t.Family, changes.Version{Key: t.Key, Sum: current.sum}}]
+			if (hasKept && current.sum == kept) || (isEncryption && isOnlyHere) {
+				span.Keep = current.Rev
+			}
 		}
 		sel.own = append(sel.own, span)
 		erased = append(erased, valuesIn(span, versions)...)
@@ -92,6 +113,12 @@ func (p *Plan) selectInCopy(
 	}
 	err = sel.addMoved(ctx, db, slices.Concat(erased, sel.moved))
 	return sel, values + int64(len(sel.moved)), err
+}
+
+// isSameDatabase reports whether two results of local.DB.Source name copies of one database.
+func isSameDatabase(source, other string) bool {
+	id, _, _ := strings.Cut(source, "-")
+	return strings.HasPrefix(other, id+"-")
 }
 
 // findEqual returns the versions in db that have the key and the value of a wanted one, except

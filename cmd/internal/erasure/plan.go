@@ -1,8 +1,8 @@
 package erasure
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -114,7 +114,7 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 	}
 	for _, t := range p.targets {
 		before := p.values
-		if err := errors.Join(eachValue(ctx, db, t.QueuedKey, count), eachLosingValue(ctx, db, t.QueuedKey, count)); err != nil {
+		if err := cmp.Or(eachValue(ctx, db, t.QueuedKey, count), eachLosingValue(ctx, db, t.QueuedKey, count)); err != nil {
 			return err
 		}
 		if p.values > before {
@@ -277,15 +277,19 @@ func (p *Plan) String() string {
 // listOf joins phrases that may contain commas and the word "and".
 func listOf(parts []string) string { return strings.Join(parts, ", plus ") }
 
+// oldNames returns the keys from which values were moved, quoted and sorted.
+func (p *Plan) oldNames() (names []string) {
+	for _, m := range p.moved {
+		names = append(names, quote.Word(m.Key))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // describeElsewhere describes the values under old names and in old copies.
 func (p *Plan) describeElsewhere() (parts []string) {
 	if len(p.moved) > 0 {
-		var names []string
-		for _, m := range p.moved {
-			names = append(names, quote.Word(m.Key))
-		}
-		slices.Sort(names)
-		names = slices.Compact(names)
+		names := p.oldNames()
 		under := " under the old name "
 		if len(names) > 1 {
 			under = " under the old names "

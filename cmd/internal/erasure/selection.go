@@ -45,6 +45,10 @@ type selection struct {
 	own   []engine.Span // of the targets
 	moved []storedValue // of their old names
 
+	// erased has the values in own, and source is the local.DB.Source of a directory.
+	erased []storedValue
+	source string
+
 	// kept has the current value of each target that keeps one.
 	kept map[dbconn.QueuedKey]changes.ValueSum
 }
@@ -80,6 +84,9 @@ func selectValues(ctx context.Context, store dbconn.Reader, targets []target, up
 	}
 
 	sel := &selection{kept: make(map[dbconn.QueuedKey]changes.ValueSum)}
+	if db, ok := store.(*local.DB); ok {
+		sel.source = db.Source()
+	}
 	var erased []storedValue
 	for _, t := range targets {
 		versions, err := versionsOf(ctx, store, t.QueuedKey, upTo)
@@ -101,6 +108,7 @@ func selectValues(ctx context.Context, store dbconn.Reader, targets []target, up
 			erased = append(erased, valuesIn(span, versions)...)
 		}
 	}
+	sel.erased = erased
 	return sel, sel.addMoved(ctx, store, erased)
 }
 

@@ -34,7 +34,7 @@ func (p *Plan) NoteOtherCopies(ctx context.Context) {
 		if p.keepsCurrent() && len(others) == 0 {
 			s.Note("any earlier snapshots and exports keep the values")
 		}
-		for _, path := range others {
+		for _, path := range append(others, p.sparedQuarantines()...) {
 			s.Note("may still hold the values: " + path)
 		}
 	}
@@ -49,8 +49,23 @@ func (p *Plan) NoteOtherCopies(ctx context.Context) {
 		if p.keepsCurrent() {
 			elsewhere = "sync, and then run forget --keep-current there too"
 		}
+		if names := p.oldNames(); len(names) > 0 {
+			// A peer may not have seen the rename as one commit.
+			elsewhere += ", and forget the old names: " + session.JoinFirst(names, int64(len(names)))
+		}
 		s.Note("databases that sync with this one keep the old values in their history: " + elsewhere)
 	}
+}
+
+// sparedQuarantines returns the quarantined files of the old copies that the plan does not rewrite.
+func (p *Plan) sparedQuarantines() (files []string) {
+	paths, _ := local.OldCopies(p.s.Path(), local.Options{}) // The plan has reported any error.
+	for _, path := range paths {
+		if !slices.ContainsFunc(p.copies, func(c oldCopy) bool { return c.path == path }) {
+			files = append(files, quarantinedIn(path)...)
+		}
+	}
+	return files
 }
 
 // otherCopies returns the paths of files and directories that may still hold the values after an
@@ -98,6 +113,17 @@ func otherCopies(path string) (others []string) {
 		}
 	}
 	return others
+}
+
+// quarantinedIn returns the paths of the files in the quarantine of the database at path. It returns
+// none if they cannot be listed, as for a server.
+func quarantinedIn(path string) (files []string) {
+	dir := ospath.Join(path, manifest.QuarantineDir)
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		files = append(files, ospath.Join(dir, e.Name()))
+	}
+	return files
 }
 
 // noteServerFiles says how to remove the erased values from the files of a server.

@@ -104,7 +104,7 @@ func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byt
 // checkStored examines the stored value that a secret with the given plain text will replace.
 func (e *Encrypter) checkStored(family, key string, stored, plain []byte) error {
 	e.warnOfOtherIdentity(key, stored)
-	if e.SparesExisting || stored == nil || !bytes.Equal(stored, plain) {
+	if e.SparesExisting || stored == nil || !secret.IsSameText(plain, stored) {
 		return nil
 	}
 

@@ -84,7 +84,7 @@ func storedValues(ctx context.Context, server remote.Store, writes []engine.Writ
 			if err != nil && !errors.Is(err, engine.ErrNotFound) {
 				return err
 			}
-			if !secret.Is(entry.Value) && len(entry.Value) > len(writes[i].Value) {
+			if !secret.Is(entry.Value) && len(entry.Value) > len(writes[i].Value)+len("\n") {
 				entry.Value = nil
 			}
 			stored[k] = entry.Value
