@@ -119,6 +119,7 @@ func TestStandIns(t *testing.T) {
 		"rebuilt each night":            {"30 | 28 | 31 | 4 | 29 | 1 | 1", "......."},
 		"rebuilt each third night":      {"30 = = | 28 = = | 4 = =", "...www..."},
 		"rebuilt, and changed":          {"30 31 | 30 31 | 30 31 | 4 5", "..wwww.."},
+		"idle after a trial, and lost":  {"2 | 30 = = | 1", "....X"},
 		"no longer rebuilt, and lost":   {"30 | 30 | 30 | 30 31 32 | 1", "......X"},
 	} {
 		for _, flags := range jobs {
@@ -301,6 +302,14 @@ func TestBackupWithWhatAFailoverLostStays(t *testing.T) {
 
 func TestReadOnlyJobSavesButDoesNotPrune(t *testing.T) {
 	withNightlyJob(t, func(j nightlyJob) {
+		j.fill(1)
+		for range 3 {
+			j.wait(1)
+			j.save("--readonly")
+		}
+		j.wantFiles(3)
+	})
+	withNightlyJob(t, func(j nightlyJob) {
 		j.busyNights(2, 1, "--readonly")
 		j.fill(1)
 		for _, dryRun := range []string{"--dry-run=true", "--dry-run=false"} {
@@ -310,5 +319,34 @@ func TestReadOnlyJobSavesButDoesNotPrune(t *testing.T) {
 			}
 		}
 		j.wantFiles(3)
+	})
+}
+
+// A job that has never asked for the history stays silent after a restore has cut it.
+func TestImpliedHistoryAfterReplace(t *testing.T) {
+	withNightlyJob(t, func(j nightlyJob) {
+		j.run("a.kv", "-c", "set k 1; config history.keep forever")
+		j.busyNights(2, 1, "--keep", "1")
+		withHistory := j.files()[0]
+		j.run("a.kv", "restore", "--replace", "backups")
+		j.busyNights(2, 1, "--keep", "1")
+		if _, errs := j.run("-q", "a.kv", "snapshot", "save", "--keep", "1", "backups"); errs != "" {
+			j.t.Errorf("the job says %q, want nothing", errs)
+		}
+		j.wantFiles(2, withHistory)
+	})
+}
+
+// A rebuilt database may be lost too, and its successors may be lost each night.
+func TestKeepSparesARoundBeforeAFarSmallerOne(t *testing.T) {
+	withNightlyJob(t, func(j nightlyJob) {
+		var rounds []string
+		for _, keys := range []int{5, 5, 5, 100, 1, 1, 1, 1, 1} {
+			j.wait(1)
+			j.must(os.RemoveAll("a.kv"))
+			j.fill(keys)
+			rounds = append(rounds, j.save("--keep", "2"))
+		}
+		j.wantFiles(5, rounds[3])
 	})
 }

@@ -65,7 +65,7 @@ func (q *keySearch) run(ctx context.Context, dir string, source backups.Source) 
 		return q.inHistory, err
 	}
 
-	var searched int64
+	isSearched := map[string]bool{source.Path: true}
 	for older := range backups.Older(dir, *q.request, source) {
 		if len(q.keys.keys) > 0 && !q.inHistory.IsZero() {
 			break
@@ -77,14 +77,43 @@ func (q *keySearch) run(ctx context.Context, dir string, source backups.Source) 
 		if isInState {
 			return q.snapshotHint(dir, older), nil
 		}
-		searched++
+		isSearched[older.Path] = true
+	}
+	if q.inHistory.IsZero() && q.request.At.IsNow() {
+		if hint, err := q.searchOtherPasts(ctx, dir, source, isSearched); err != nil || !hint.IsZero() {
+			return hint, err
+		}
 	}
 
+	searched := int64(len(isSearched) - 1)
 	if !q.inHistory.IsZero() || searched == 0 {
 		return q.inHistory, nil
 	}
 	text := fmt.Sprintf("searched %s too, and none has %s", format.Plural(searched, "older snapshot"), q.wanted())
 	return notice.Hint(text), nil
+}
+
+// searchOtherPasts searches the snapshots of the database that no --at leads to, because a restore
+// or a failover has used their revisions again. It adds them to isSearched.
+func (q *keySearch) searchOtherPasts(ctx context.Context, dir string, source backups.Source, isSearched map[string]bool) (notice.Notice, error) {
+	all, err := backups.List(dir)
+	if err != nil {
+		return notice.Notice{}, err
+	}
+	for _, file := range all {
+		if file.Err != nil || isSearched[file.Path] || file.DatabaseID() != source.DatabaseID() {
+			continue
+		}
+		isInState, err := q.searchFile(ctx, file)
+		if err != nil {
+			return notice.Notice{}, err
+		}
+		if isInState {
+			return notice.Hint(fmt.Sprintf("%s has %s; to restore from there", file, q.wanted()), q.request.Command(file.Path)...), nil
+		}
+		isSearched[file.Path] = true
+	}
+	return q.inHistory, nil
 }
 
 // searchSource searches the history that precedes the state of source.

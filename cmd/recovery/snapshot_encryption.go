@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
@@ -27,13 +28,15 @@ func checkMayBePlain(ctx context.Context, s *session.Session, db backups.DB, tar
 	dir := target
 	if !isDir {
 		dir = ospath.Dir(target)
-		if holdsDatabase(dir, s.Path()) {
+		if dbpath.IsDatabase(s.Path()) && holdsDatabase(dir, s.Path()) {
 			return nil // Whoever can read the file can read the database too.
 		}
 	}
 
 	// The check that follows reports a log that cannot be read.
-	database, _ := backups.Identify(s.Path()).WithLog(ctx, db)
+	database := backups.Identify(s.Path())
+	database.Source = db.Source() // Identify finds none for a snapshot.
+	database, _ = database.WithLog(ctx, db)
 	last, ok := database.EncryptedBackupIn(dir)
 	if !ok {
 		return nil
@@ -46,8 +49,7 @@ func checkMayBePlain(ctx context.Context, s *session.Session, db backups.DB, tar
 func holdsDatabase(dir, path string) bool {
 	here, _ := os.Stat(dir) // After an error, SameFile returns false.
 	parent, _ := os.Stat(ospath.Parent(path))
-	_, err := os.Stat(path) // A URL has no parent.
-	return err == nil && os.SameFile(here, parent)
+	return os.SameFile(here, parent)
 }
 
 // withoutReplacedKeys returns the recipients, with the user's current key in place of any key that

@@ -46,8 +46,11 @@
 //
 // The snapshots of one database, saved from one host and path, form a series. The series continues
 // when the database is restored there, and when its directory moves on the same disk. Concurrent
-// instances never share a series. --keep prunes only the series of the database that it saves, and
-// the files of an earlier instance only once that instance has stopped saving. restore DIR takes
+// instances never share a series. --keep prunes the series of the database that it saves, but the
+// files of an earlier instance only once that instance has stopped saving. Of other databases, it
+// prunes only the earlier rounds of a job that rebuilds its database.
+//
+// restore DIR takes
 // the newest state in the series, and asks if the data may have continued somewhere else. A new
 // instance may be just a test copy until it has saved twice, or once through a symbolic link.
 //

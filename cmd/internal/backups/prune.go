@@ -16,8 +16,9 @@ import (
 )
 
 // This file decides which snapshots "snapshot save DIR --keep" deletes. It looks only at the Series
-// of the Database that is being saved, which lists its backups newest first. The retention rules
-// (KeepRules) go by date alone, so three precautions protect the files that may be irreplaceable:
+// of the Database that is being saved, which lists its backups newest first. (For a database that a
+// job rebuilds, see jobRun.pruneEarlierRounds.) The retention rules (KeepRules) go by date alone, so
+// three precautions protect the files that may be irreplaceable:
 //
 //  1. A pruneGuard exempts files from the rules, for example if they may belong to another copy.
 //  2. Snapshots with changes that a restore has discarded are counted separately, and so are the

@@ -1,6 +1,10 @@
 package backups
 
-import "time"
+import (
+	"time"
+
+	"kvsh/cmd/internal/dbpath"
+)
 
 // A run normally saves nothing if the database has not changed. This file has the exceptions, in
 // which it saves a repeat: a new file with the same content. For a nightly job without --keep, and
@@ -18,6 +22,11 @@ const repeatAfter = 20 * time.Hour
 // needsRepeat reports whether the run must save a repeat of unchanged, which is up to date. all
 // holds the snapshots in the directory.
 func (r *jobRun) needsRepeat(unchanged Backup, all []Backup) bool {
+	// The copy of a snapshot keeps its date, so a repeat would be no more recent.
+	if dbpath.IsSnapshot(r.Path) {
+		return false
+	}
+
 	// Without --keep, the user may prune by age, as with find -mtime. That would delete the only
 	// backup of an idle database. To touch the file instead would upset rclone --immutable.
 	if r.Keep == nil && time.Since(unchanged.Created) >= repeatAfter {
@@ -34,13 +43,21 @@ func (r *jobRun) needsRepeat(unchanged Backup, all []Backup) bool {
 	return !isOwn && lifeOf(latest[0], all).predecessor != nil
 }
 
-// earlierRepeats returns the files that a new repeat of unchanged makes needless. The first file
-// with that content is not among them, so an idle database has two files.
-func (r *jobRun) earlierRepeats(unchanged Backup) []Backup {
+// removeEarlierRepeats removes the files that a new repeat of unchanged makes needless. The first
+// file with that content is not among them, so an idle database has two files.
+//
+// The user has not asked for a removal, so it is no error if the directory only accepts new files.
+func (r *jobRun) removeEarlierRepeats(unchanged Backup) {
+	if r.ReadOnly {
+		return
+	}
 	sameContent := filter(latestSavedFirst(r.series), func(b Backup) bool {
 		hasSameState := b.Rev == unchanged.Rev && b.Stamp == unchanged.Stamp && b.hasSameHistory(&unchanged)
-		isOfThisJob := r.database.isSameInstance(b) && !r.database.isManagedByUser(b)
+		isOfThisJob := sameDirectory(&r.database.Backup, &b) && r.database.hasPathOf(b) && !r.database.isManagedByUser(b)
 		return isOfThisJob && hasSameState && r.hasCurrentSettings(b) && !r.database.repairHasLostStateOf(b)
 	})
-	return sameContent[:max(len(sameContent)-1, 0)]
+
+	pruneErr := r.pruneErr
+	r.remove(sameContent[:max(len(sameContent)-1, 0)])
+	r.pruneErr = pruneErr
 }

@@ -48,6 +48,7 @@ func (r *jobRun) summarize(outcome string, before inventory) {
 // warnOfLastHistory names the snapshots that --keep spares because no later snapshot has their
 // history. The warning is repeated in every run: such a file may hold a value that the user has
 // since erased from the database, and the user expects --keep to remove it from the backups too.
+// If the job saves the history unasked, and so has done nothing wrong, it is only a note.
 func (r *jobRun) warnOfLastHistory(series Series) {
 	if r.Keep == nil {
 		return
@@ -56,9 +57,13 @@ func (r *jobRun) warnOfLastHistory(series Series) {
 	if !HasHistory(r.database.Info) {
 		remedy = "add --history, or move that file away or remove it"
 	}
+	tell := r.notices.warnf
+	if r.IsHistoryImplied && HasHistory(r.database.Info) {
+		tell = r.notices.notef
+	}
 	for _, b := range series.lastWithHistory(r.historyKeep) {
 		if !r.database.isManagedByUser(b) {
-			r.notices.warnf("%s has history that no later snapshot has, and --keep leaves it; %s", b.Path, remedy)
+			tell("%s has history that no later snapshot has, and --keep leaves it; %s", b.Path, remedy)
 		}
 	}
 }

@@ -143,16 +143,20 @@ func (l *life) beganWithUnderHalfOf(old *life) bool {
 	return isUnknown || 2*l.first.keys < old.last.Keys
 }
 
+// maxRoundLength allows for a job that rebuilds its database once a week. A database that has been
+// saved for longer counts as lasting, whatever came before it.
+const maxRoundLength = 8 * day
+
 // isOfRebuildingJob reports whether l seems to be one round of a job that removes its database and
 // builds it again. The end of such a life is no loss.
 func (l *life) isOfRebuildingJob() bool {
 	previous := l.predecessor
 	switch {
-	case previous == nil:
+	case previous == nil, l.length() > maxRoundLength:
 		return false
 	case l.length() == 0:
 		return true // The job saves each database once.
-	case l.hasOneState && previous.hasOneState:
+	case l.hasOneState && previous.hasOneState && l.length() <= 2*previous.length():
 		return true // The job saves more often than it rebuilds.
 	}
 
@@ -163,17 +167,24 @@ func (l *life) isOfRebuildingJob() bool {
 }
 
 // prunableRounds returns the earlier lives whose snapshots --keep may remove, because a job has
-// rebuilt the database since. l may be nil. Two kinds of round are spared. The predecessor of l may
-// turn out to have been lost. And the first rounds are the evidence of the habit: without them, the
-// next round would be compared with a database that was in lasting use.
-func (l *life) prunableRounds() []*life {
+// rebuilt the database since. l may be nil. These rounds are spared:
+//
+//   - The predecessor of l, and any round that a far smaller one has followed, may have been lost.
+//   - A round that has changed between saves may hold more than the job can rebuild.
+//   - The first rounds are the evidence of the habit. Without them, the next round would be
+//     compared with a database that was in lasting use.
+func (l *life) prunableRounds() (rounds []*life) {
 	if l == nil || l.isStandIn() || l.predecessor == nil || !l.predecessor.isOfRebuildingJob() {
 		return nil
 	}
-	return filter(l.replaced, func(round *life) bool {
-		isRoutine := round.isOfRebuildingJob() && round.predecessor.isOfRebuildingJob()
-		return isRoutine && round != l.predecessor && !round.isStandIn()
-	})
+	for next := l.predecessor; next.predecessor != nil; next = next.predecessor {
+		round := next.predecessor
+		isRoutine := round.hasOneState && round.isOfRebuildingJob() && round.predecessor.isOfRebuildingJob()
+		if isRoutine && !round.isStandIn() && !next.beganWithUnderHalfOf(round) {
+			rounds = append(rounds, round)
+		}
+	}
+	return rounds
 }
 
 // isStandIn reports whether l is the life of a stand-in. l may be nil.
@@ -201,6 +212,26 @@ func standInThatSaved(b Backup, all []Backup) *life {
 		return nil
 	}
 	return l
+}
+
+// withoutPastStandIns returns all without the snapshots of the stand-ins for a database that has
+// come back since, as after a night on which its disk was not mounted.
+func withoutPastStandIns(all []Backup) []Backup {
+	saved := latestSavedFirst(all)
+	if len(saved) == 0 {
+		return all
+	}
+	newest := saved[0]
+	began := firstSavesOf(filter(saved, newest.hasDatabaseID)).earliest().time
+
+	isPast := map[string]bool{newest.DatabaseID(): false}
+	for _, b := range saved {
+		if _, isKnown := isPast[b.DatabaseID()]; !isKnown && b.Created.After(began) {
+			l := lifeOf(b, all)
+			isPast[b.DatabaseID()] = l.isStandIn() && newest.hasDatabaseID(l.standsInFor.last)
+		}
+	}
+	return filter(all, func(b Backup) bool { return b.Err != nil || !isPast[b.DatabaseID()] })
 }
 
 // rebuiltDatabases returns the IDs of the databases that a job has since replaced on purpose, by
