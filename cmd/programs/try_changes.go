@@ -85,6 +85,11 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 		return err
 	}
 
+	// The real database may have been replaced or removed meanwhile. A write would create it anew.
+	if _, err := s.DB.OpenCurrent(ctx); err != nil {
+		return err
+	}
+
 	// If CMD has run import --delete on a new database, the copy may now keep its history for
 	// longer (see dbconn.Archive). The real database then needs that setting too.
 	if dbconn.HasFeedArchive(t.copyPath) {

@@ -84,8 +84,13 @@ var importMutants = []mutant{
 	},
 	{
 		name: "import: a batch is repeated after a forget", promise: "a live import loses no record", file: "cmd/internal/dbconn/replaced.go",
-		old: `if !mayRepeat {`, new: `if !mayRepeat || true {`,
+		old: `if !c.mayRepeat(err) {`, new: `if !c.mayRepeat(err) || true {`,
 		tests: "^TestLoadRepeatableSurvivesAForget$",
+	},
+	{
+		name: "replaced: a final error ends the job", promise: "no output is printed twice", file: "cmd/internal/dbconn/replaced.go",
+		old: ` || errors.As(err, new(FinalError))`, new: ``,
+		tests: "^TestStartOverIfReplaced$",
 	},
 	{
 		name: "import: a live import warns at once", promise: "no field is dropped in silence", file: "cmd/importexport/import_load.go",

@@ -8,6 +8,7 @@ import (
 
 	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
+	"kvsh/engine/manifest"
 )
 
 // Commands such as forget and restore --replace put a new database at the path of the old one, and a store that is still
@@ -115,11 +116,7 @@ func (c *Conn) LoadRepeatable(ctx context.Context, writes Writes, on engine.OnCo
 	for retries := 0; ; retries++ {
 		counts, w, err := c.Load(ctx, writes, on)
 
-		// A large load writes its tables without the write lock, so forget may remove them.
-		hasLostFiles := errors.Is(err, fs.ErrNotExist) && c.isReplaced()
-		isUncommitted := !errors.Is(err, engine.ErrUnknownOutcome)
-		mayRepeat := isUncommitted && (hasLostFiles || errors.Is(err, engine.ErrReplaced))
-		if !mayRepeat {
+		if !c.mayRepeat(err) {
 			return counts, w, err
 		}
 		c.Refresh()
@@ -127,6 +124,60 @@ func (c *Conn) LoadRepeatable(ctx context.Context, writes Writes, on engine.OnCo
 			return counts, w, err
 		}
 	}
+}
+
+// StartOverIfReplaced runs job, and runs it again as long as it fails because a database that it
+// uses was replaced. job must open its databases itself, and must wrap its error in a FinalError
+// once it has done something that a second run would do twice.
+//
+// The job fails if the database of the Conn was removed or its server has lost data, and inside a
+// transaction or a group, which cannot move to another store.
+func (c *Conn) StartOverIfReplaced(ctx context.Context, job func() error) error {
+	for retries := 0; ; retries++ {
+		err := job()
+		if !c.mayRepeat(err) || c.tx != nil || c.group != nil {
+			return err
+		}
+		if _, isServer := c.store.(remote.Store); isServer && c.isReplaced() {
+			return err
+		}
+		if err := backOff(ctx, retries); err != nil {
+			return err
+		}
+
+		// Reopen creates no database, whereas a job that writes would.
+		if c.isReplaced() {
+			if _, err := c.Reopen(); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// A FinalError is an error after which StartOverIfReplaced does not run its job again.
+type FinalError struct{ Err error }
+
+func (e FinalError) Error() string { return e.Err.Error() }
+func (e FinalError) Unwrap() error { return e.Err }
+
+// mayRepeat reports whether err is only due to a replacement, so that another attempt is safe.
+func (c *Conn) mayRepeat(err error) bool {
+	if err == nil || errors.Is(err, engine.ErrUnknownOutcome) || errors.As(err, new(FinalError)) {
+		return false
+	}
+	return errors.Is(PreferReplaced(c.store, err), engine.ErrReplaced)
+}
+
+// PreferReplaced returns engine.ErrReplaced if store, which may be nil, has been replaced, and err
+// may follow from that. Otherwise it returns err. forget deletes the files of the old database,
+// which looks like damage or a trimmed history to a call that is still using them.
+func PreferReplaced(store Store, err error) error {
+	isSymptom := errors.Is(err, fs.ErrNotExist) || errors.Is(err, engine.ErrDamaged) ||
+		errors.Is(err, engine.ErrHistoryGone) || errors.Is(err, manifest.ErrManifestReplaced)
+	if isSymptom && store != nil && store.Replaced() {
+		return engine.ErrReplaced
+	}
+	return err
 }
 
 // backOff waits before a database that was replaced is opened again. The first retry does not wait.

@@ -31,3 +31,38 @@ func TestLoadRepeatableSurvivesAForget(t *testing.T) {
 		}
 	}
 }
+
+func TestStartOverIfReplaced(t *testing.T) {
+	for _, test := range []struct {
+		name             string
+		err              error
+		isReplaced, inTx bool
+		runs             int
+	}{
+		{name: "seeming damage", err: engine.ErrDamaged, isReplaced: true, runs: 2},
+		{name: "real damage", err: engine.ErrDamaged, runs: 1},
+		{name: "another failure", err: engine.ErrConflict, isReplaced: true, runs: 1},
+		{name: "a final error", err: FinalError{engine.ErrReplaced}, isReplaced: true, runs: 1},
+		{name: "in a transaction", err: engine.ErrReplaced, inTx: true, runs: 1},
+	} {
+		c := connect(t, "secret")
+		c.read(c.View)
+		if test.inTx {
+			c.must(c.Begin(c.ctx, UntilCommit))
+		}
+		runs := 0
+		err := c.StartOverIfReplaced(c.ctx, func() error {
+			runs++
+			if runs > 1 {
+				return nil
+			}
+			if test.isReplaced {
+				c.must(local.Forget(c.ctx, c.path, "", []string{"k"}, local.Options{}))
+			}
+			return test.err
+		})
+		if runs != test.runs || (err == nil) != (runs > 1) {
+			t.Errorf("%s: StartOverIfReplaced = %v after %d runs, want %d runs", test.name, err, runs, test.runs)
+		}
+	}
+}
