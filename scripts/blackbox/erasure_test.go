@@ -167,23 +167,30 @@ func (w *erasureWorld) erase() {
 		isErased[v.value] = isErased[v.value] || v.familyKey == k
 	}
 
+	isForget := slices.Contains(args, "forget")
+	var spared []storedVersion
+	if !isForget {
+		spared = w.onlyInOldCopies(k, before)
+	}
+
 	for w.r.IntN(2) == 0 {
 		w.runAndKill(stdin, args)
 	}
 	start := time.Now()
 	r := w.run(stdin, args...)
 	w.took = time.Since(start)
-	if isNotFound := r.code == 1 && slices.Contains(args, "forget"); r.code != 0 && !isNotFound {
+	if isNotFound := r.code == 1 && isForget; r.code != 0 && !isNotFound {
 		w.t.Fatalf("kvsh %s = %d: %s", describe(args), r.code, r.stderr)
 	}
 
-	w.checkKept(before, func(v storedVersion) bool { return isErased[v.value] })
+	w.checkKept(before, func(v storedVersion) bool { return isErased[v.value] && !slices.Contains(spared, v) })
 	w.checkGone(func(value string) bool {
-		return isErased[value] && value != kept && w.lastKey[value] == k && !w.isForked[value]
+		isSpared := slices.ContainsFunc(spared, func(v storedVersion) bool { return v.value == value })
+		return isErased[value] && value != kept && !isSpared && w.lastKey[value] == k && !w.isForked[value]
 	})
 
 	after := w.current()
-	if isForget := slices.Contains(args, "forget"); !isForget {
+	if !isForget {
 		if got := w.db.must(w.t, "", "--cf", k.family, "get", k.key); got != plain {
 			w.t.Fatalf("the secret is %q, want %q", got, plain)
 		}
@@ -194,6 +201,23 @@ func (w *erasureWorld) erase() {
 	if !maps.Equal(after, current) {
 		w.t.Fatalf("the keys = %q, want %q", after, current)
 	}
+}
+
+// onlyInOldCopies returns the current values of k in the old copies that k has never had in the
+// database. An encryption is not confirmed, so it must spare them.
+func (w *erasureWorld) onlyInOldCopies(k familyKey, all []storedVersion) (found []storedVersion) {
+	for _, path := range w.paths() {
+		w.eachVersion(path, func(of familyKey, e engine.Entry) bool {
+			isInDatabase := slices.ContainsFunc(all, func(v storedVersion) bool {
+				return v.path == string(w.db) && v.familyKey == k && v.value == string(e.Value)
+			})
+			if of == k && !e.Deleted && !isInDatabase {
+				found = append(found, storedVersion{path, k, e.Rev, string(e.Value)})
+			}
+			return false
+		})
+	}
+	return found
 }
 
 // encryptingCommand returns one of the commands that encrypt a value.
@@ -273,10 +297,15 @@ func fileWith(t *testing.T, dir, text string) (file string) {
 	return file
 }
 
+// paths returns the database and its old copies.
+func (w *erasureWorld) paths() []string {
+	paths, _ := filepath.Glob(strings.TrimSuffix(string(w.db), ".kv") + "*.kv")
+	return paths
+}
+
 // versions returns the values in the histories of the database and of its old copies.
 func (w *erasureWorld) versions() (all []storedVersion) {
-	paths, _ := filepath.Glob(strings.TrimSuffix(string(w.db), ".kv") + "*.kv")
-	for _, path := range paths {
+	for _, path := range w.paths() {
 		w.eachVersion(path, func(k familyKey, e engine.Entry) bool {
 			if !e.Deleted {
 				all = append(all, storedVersion{path, k, e.Rev, string(e.Value)})
