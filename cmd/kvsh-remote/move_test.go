@@ -296,7 +296,7 @@ func TestRestoreFillsRedis(t *testing.T) {
 func TestRestoreFillsEtcd(t *testing.T) {
 	t.Chdir(t.TempDir())
 	mustRunKvsh(t, randomRecords(search.Rand(t), 3000, 1000), "big.kv", "import", "--batch", "100")
-	for advice, flags := range map[string][]string{"and restore again": nil, "restore with --history=false": {"--history"}} {
+	for advice, flags := range map[string][]string{"and restore again": nil, "without --history": {"--history"}} {
 		// Without the batch limit, a quick restore can end before etcd has counted its writes.
 		cluster := etcdtest.Start(t, 1, "--unsafe-no-fsync", "--quota-backend-bytes", "1000000", "--backend-batch-limit", "1")
 		url := "etcd://" + cluster.Hosts() + "/app"
