@@ -3,6 +3,7 @@ package acceptance
 import (
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -78,6 +79,33 @@ func TestLiveImportSurvivesAReplacement(t *testing.T) {
 		})
 		if got := succeed(t, "a.kv", "count"); got != "5\n" {
 			t.Errorf("with --batch %d, count = %q, want 5", batch, got)
+		}
+	}
+}
+
+// A live import stores the rest of its input after the loss of its earlier batches, and then fails.
+func TestLiveImportReportsLostBatches(t *testing.T) {
+	for name, lose := range map[string]func(){
+		"restore": func() { succeed(t, "a.kv", "restore", "-y", "--replace", "s.kvs") },
+		"move":    func() { _ = os.Rename("a.kv", "moved.kv") },
+	} {
+		t.Chdir(t.TempDir())
+		succeed(t, "a.kv", "-c", "set other 1; snapshot save s.kvs")
+		in := &lineByLine{lines: []string{`{"id":"e1"}` + "\n", `{"id":"e2"}` + "\n", `{"id":"e3"}` + "\n"}}
+		in.onRead = func(delivered int) {
+			if delivered == 1 {
+				lose()
+			}
+		}
+
+		var errs strings.Builder
+		args := strings.Fields("-q a.kv import --format jsonl --key id --batch 1")
+		code := cmd.Run(t.Context(), args, terminal.Streams{In: in, Out: io.Discard, Err: &errs, LookupEnv: noVariables})
+		if code != 3 || strings.Count(errs.String(), "may lack the earlier batches") != 1 {
+			t.Errorf("after a %s, import = %d: %s, want 3 and one report", name, code, &errs)
+		}
+		if got := succeed(t, "a.kv", "keys", "--prefix", "e"); got != "e2\ne3\n" {
+			t.Errorf("after a %s, the keys = %q, want e2 and e3", name, got)
 		}
 	}
 }

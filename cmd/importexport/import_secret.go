@@ -1,14 +1,12 @@
 package importexport
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/erasure"
-	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/secrets"
@@ -27,9 +25,6 @@ type importEncrypter struct {
 	// batches that have been committed hold the first few of them.
 	keys      []dbconn.QueuedKey
 	committed int
-
-	// liveErr is the first error with which a live import has gone on.
-	liveErr error
 }
 
 func newImportEncrypter(ctx context.Context, s *session.Session, o *importOptions) (*importEncrypter, error) {
@@ -73,25 +68,24 @@ func (e *importEncrypter) encryptValue(ctx context.Context, w engine.Write) ([]b
 	return value, nil
 }
 
-// endBatch is called after the commit of a batch. A live import may never end, so it erases the
-// plain text at once. It goes on if that fails, because its input would be lost.
-func (e *importEncrypter) endBatch(ctx context.Context, s *session.Session, result engine.LoadResult, isLive bool) {
-	e.committed = len(e.keys)
-	if !isLive || e.encrypter == nil {
-		return
+// endBatch is called after the commit of a batch.
+func (e *importEncrypter) endBatch() { e.committed = len(e.keys) }
+
+// eraseNow is endBatch for a live import. That may never end, so it erases the plain text at once.
+func (e *importEncrypter) eraseNow(ctx context.Context, s *session.Session, result engine.LoadResult) error {
+	e.endBatch()
+	if e.encrypter == nil {
+		return nil
 	}
 
 	wasDeferring := s.DefersErasure
 	s.DefersErasure = false
 	err := e.erasePlainText(ctx, s, result, dbconn.WriteResult{})
 	s.DefersErasure = wasDeferring
-	if err != nil {
-		s.Report(err)
-		e.liveErr = cmp.Or(e.liveErr, exit.Reported(err))
-	}
 
 	// The erasure has closed the store, which Encrypt needs. The next load reports any error.
 	_, _ = s.DB.Open(dbconn.ToRead)
+	return err
 }
 
 // abandon is called after the import has failed. It erases the plain text of the batches that were

@@ -93,8 +93,13 @@ var importMutants = []mutant{
 		tests: "^TestStartOverIfReplaced$",
 	},
 	{
-		name: "import: a live import warns at once", promise: "no field is dropped in silence", file: "cmd/importexport/import_load.go",
-		old: `l.o.IsLive && !batch.IsLast()`, new: `false`,
+		name: "import: a live import warns at once", promise: "no field is dropped in silence", file: "cmd/importexport/import_live.go",
+		old: `!batch.IsLast()`, new: `false`,
 		tests: "^TestLiveImportWarnsAtOnce$",
+	},
+	{
+		name: "import: a live import reports lost batches", promise: "a loss is not silent", file: "cmd/importexport/import_live.go",
+		old: "\tl.checkSameTarget()\n", new: "",
+		tests: "^TestLiveImportReportsLostBatches$",
 	},
 }
