@@ -82,7 +82,7 @@ func (s *sender) writeNotes(notes []forgetNote) error {
 	if !s.hasSentNotes {
 		return nil
 	}
-	for piece := range slices.Chunk(encodeNotes(notes), s.db.opts.sizes.sendPart) {
+	for piece := range slices.Chunk(encodeNotes(notes), max(s.db.opts.sizes.sendPart, 1)) {
 		if err := s.writePart(partNotes, piece); err != nil {
 			return err
 		}
