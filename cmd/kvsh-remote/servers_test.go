@@ -89,6 +89,18 @@ func TestUndoAfterSync(t *testing.T) {
 	checkCallsOfUndo(t, 115, "undo") // It first looks up the author of the transaction.
 }
 
+// A rekey of a synced database writes sync metadata, but undo does not skip it as a sync.
+func TestUndoOfRekeyAfterSync(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/shop"
+	mustRunKvsh(t, "token", url, "set", "--secret", "api")
+	mustRunKvsh(t, "", url, "sync", "--create", "--once", filepath.Join(t.TempDir(), "copy.kv"))
+	mustRunKvsh(t, "", url, "set", "note", "important")
+	mustRunKvsh(t, "", url, "rekey", "--new-key")
+	mustRunKvsh(t, "", url, "undo")
+	mustRunKvsh(t, "", url, "exists", "note")
+}
+
 func checkCallsOfUndo(t *testing.T, maxCalls int, line ...string) {
 	server := redistest.Start(t, "--appendonly", "no")
 	url := "redis://" + server.Addr() + "/shop"

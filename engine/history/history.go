@@ -1,7 +1,7 @@
 // Package history works with the past states of a store. [Undo] reverts transactions, [Diff]
 // compares two states, and [Hash] identifies one. They work with the interfaces [Store] and [Tx],
 // wherever the data is. A store or its transactions can have more methods, which this package and
-// others use: see [Loader], [Comparer], [Lister], [Reader] and [FamilyLister].
+// others use: see [Loader], [Comparer], [Lister], [Reader] and [WriteLister].
 //
 // Commits are numbered from 1. That number is the revision, and the commit's timestamp is its
 // stamp. Each write or delete of a key adds a version of the key. The state at a revision consists
@@ -99,10 +99,10 @@ type Reader interface {
 	ReadAhead(keys [][2]string) error
 }
 
-// A FamilyLister is a Tx that can tell which transactions wrote to a column family without looking up each of their keys.
-type FamilyLister interface {
-	// RevsInFamily returns the revisions in (after, upTo] that wrote to a family.
-	RevsInFamily(family string, after, upTo engine.Rev) ([]engine.Rev, error)
+// A WriteLister is a Tx that can tell which transactions wrote to which keys without looking up each key.
+type WriteLister interface {
+	// ListWrites calls f for each write of the revisions in (after, upTo].
+	ListWrites(after, upTo engine.Rev, f func(rev engine.Rev, family, key string)) error
 }
 
 // txOf returns a transaction as a Tx. If it cannot read the past, the error is engine.ErrUnsupported.

@@ -191,3 +191,6 @@ func IsUndo(ctx context.Context, db engine.Store, rev engine.Rev) (isUndo bool, 
 // MarkLocal records that a transaction is a write of this database, although it writes to
 // SyncFamily. Undo would otherwise take it for a sync, and skip it.
 func MarkLocal(tx engine.Tx) error { return tx.In(undoFamily).Set(localKey, nil) }
+
+// isLocalMark reports whether a key is the one that MarkLocal writes.
+func isLocalMark(family, key string) bool { return family == undoFamily && key == localKey }

@@ -17,9 +17,9 @@ import (
 // it: an ID for this copy, a view for dry runs, and the list of the copies that it has synced with.
 
 var (
-	_ syncer.Store         = (*Store)(nil)
-	_ history.PartnerLog   = (*Store)(nil)
-	_ history.FamilyLister = (*tx)(nil)
+	_ syncer.Store        = (*Store)(nil)
+	_ history.PartnerLog  = (*Store)(nil)
+	_ history.WriteLister = (*tx)(nil)
 )
 
 // ID implements syncer.Store. It returns the random number that identifies this copy. If the
@@ -84,16 +84,13 @@ func (s *Store) Partners(ctx context.Context) ([]history.Partner, error) {
 	return partners, nil
 }
 
-// RevsInFamily implements history.FamilyLister. It returns the revisions in (after, upTo] that have
-// written to a column family.
-func (t *tx) RevsInFamily(family string, after, upTo engine.Rev) ([]engine.Rev, error) {
-	var revs []engine.Rev
-	prefix := family + "\x00"
-	err := t.store.scanLog(t.ctx, after, upTo, func(r *Record) error {
-		if slices.ContainsFunc(r.Changes, func(c Change) bool { return strings.HasPrefix(c.New.Key, prefix) }) {
-			revs = append(revs, r.Rev)
+// ListWrites implements history.WriteLister.
+func (t *tx) ListWrites(after, upTo engine.Rev, f func(rev engine.Rev, family, key string)) error {
+	return t.store.scanLog(t.ctx, after, upTo, func(r *Record) error {
+		for _, c := range r.Changes {
+			family, key, _ := strings.Cut(c.New.Key, "\x00")
+			f(r.Rev, family, key)
 		}
 		return nil
 	})
-	return revs, err
 }
