@@ -118,6 +118,7 @@ func TestStandIns(t *testing.T) {
 		"imported again, idle and lost": {"30 31 | 31 = = | 1", "..wwwX"},
 		"rebuilt each night":            {"30 | 28 | 31 | 4 | 29 | 1 | 1", "......."},
 		"rebuilt each third night":      {"30 = = | 28 = = | 4 = =", "...www..."},
+		"rebuilt on weekdays":           {"30 | 28 | 31 | 30 | 29 = = | 4 | 30", "........."},
 		"rebuilt, and changed":          {"30 31 | 30 31 | 30 31 | 4 5", "..wwww.."},
 		"idle after a trial, and lost":  {"2 | 30 = = | 1", "....X"},
 		"no longer rebuilt, and lost":   {"30 | 30 | 30 | 30 31 32 | 1", "......X"},
@@ -164,6 +165,31 @@ func TestMonitorOfRebuiltDatabase(t *testing.T) {
 		if code, _, _ := j.try(terminal.Streams{}, "snapshot", "verify", "--max-age", "26h", "backups"); code != 1 {
 			j.t.Errorf("after the job has stopped, the monitor exits with %d, want 1", code)
 		}
+	})
+}
+
+// A stand-in that has gone again is searched for a key, but does not stop a restore, even if
+// another database saves to the same directory.
+func TestPastStandIn(t *testing.T) {
+	withNightlyJob(t, func(j nightlyJob) {
+		j.fill(30)
+		j.save()
+		j.wait(1)
+		j.must(os.Rename("a.kv", "real.kv"))
+		j.run("a.kv", "set", "new", "1")
+		j.outcome()
+		j.must(os.RemoveAll("a.kv"))
+		j.must(os.Rename("real.kv", "a.kv"))
+		j.busyNights(1, 1)
+		j.wait(1)
+		j.run("b.kv", "-c", "set x 1; snapshot save backups")
+
+		if _, _, errs := j.try(terminal.Streams{}, "a.kv", "restore", "backups", "--key", "new"); !strings.Contains(errs, "to restore from there") {
+			j.t.Errorf("restore --key says %q, want it to name the stand-in's file", errs)
+		}
+		j.must(os.RemoveAll("a.kv"))
+		j.run("a.kv", "restore", "backups")
+		j.run("a.kv", "exists", "nights")
 	})
 }
 

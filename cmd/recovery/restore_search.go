@@ -94,14 +94,16 @@ func (q *keySearch) run(ctx context.Context, dir string, source backups.Source) 
 }
 
 // searchOtherPasts searches the snapshots of the database that no --at leads to, because a restore
-// or a failover has used their revisions again. It adds them to isSearched.
+// or a failover has used their revisions again, or because another database was in its place. It
+// adds them to isSearched.
 func (q *keySearch) searchOtherPasts(ctx context.Context, dir string, source backups.Source, isSearched map[string]bool) (notice.Notice, error) {
 	all, err := backups.List(dir)
 	if err != nil {
 		return notice.Notice{}, err
 	}
 	for _, file := range all {
-		if file.Err != nil || isSearched[file.Path] || file.DatabaseID() != source.DatabaseID() {
+		isFromSamePlace := file.Name == source.Name && file.Provenance.Location == source.Provenance.Location
+		if file.Err != nil || isSearched[file.Path] || (file.DatabaseID() != source.DatabaseID() && !isFromSamePlace) {
 			continue
 		}
 		isInState, err := q.searchFile(ctx, file)

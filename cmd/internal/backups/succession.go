@@ -156,8 +156,8 @@ func (l *life) isOfRebuildingJob() bool {
 		return false
 	case l.length() == 0:
 		return true // The job saves each database once.
-	case l.hasOneState && previous.hasOneState && l.length() <= 2*previous.length():
-		return true // The job saves more often than it rebuilds.
+	case l.hasOneState && previous.hasOneState && (l.length() <= 2*previous.length() || previous.isOfRebuildingJob()):
+		return true // The job saves more often than it rebuilds, if only at weekends.
 	}
 
 	// If a job also changes its databases, it takes a third round to show the habit. A round that
@@ -217,18 +217,25 @@ func standInThatSaved(b Backup, all []Backup) *life {
 // withoutPastStandIns returns all without the snapshots of the stand-ins for a database that has
 // come back since, as after a night on which its disk was not mounted.
 func withoutPastStandIns(all []Backup) []Backup {
-	saved := latestSavedFirst(all)
-	if len(saved) == 0 {
-		return all
+	type present struct {
+		newest Backup
+		began  time.Time // its database's first save
 	}
-	newest := saved[0]
-	began := firstSavesOf(filter(saved, newest.hasDatabaseID)).earliest().time
+	byPath := make(map[uint64]present)
+	isPast := make(map[string]bool)
 
-	isPast := map[string]bool{newest.DatabaseID(): false}
+	saved := latestSavedFirst(all)
 	for _, b := range saved {
-		if _, isKnown := isPast[b.DatabaseID()]; !isKnown && b.Created.After(began) {
+		if _, isKnown := isPast[b.DatabaseID()]; isKnown {
+			continue
+		}
+		now, hasNewer := byPath[b.Provenance.Location.Path]
+		if !hasNewer {
+			byPath[b.Provenance.Location.Path] = present{b, firstSavesOf(filter(saved, b.hasDatabaseID)).earliest().time}
+			isPast[b.DatabaseID()] = false
+		} else if b.Created.After(now.began) {
 			l := lifeOf(b, all)
-			isPast[b.DatabaseID()] = l.isStandIn() && newest.hasDatabaseID(l.standsInFor.last)
+			isPast[b.DatabaseID()] = l.isStandIn() && now.newest.hasDatabaseID(l.standsInFor.last)
 		}
 	}
 	return filter(all, func(b Backup) bool { return b.Err != nil || !isPast[b.DatabaseID()] })
