@@ -88,9 +88,16 @@ func TestLiveImportReportsLostBatches(t *testing.T) {
 	for name, lose := range map[string]func(){
 		"restore": func() { succeed(t, "a.kv", "restore", "-y", "--replace", "s.kvs") },
 		"move":    func() { _ = os.Rename("a.kv", "moved.kv") },
+		"rollback": func() {
+			_ = os.RemoveAll("a.kv")
+			_ = os.Rename("older.kv", "a.kv")
+		},
 	} {
 		t.Chdir(t.TempDir())
 		succeed(t, "a.kv", "-c", "set other 1; snapshot save s.kvs")
+		if err := os.CopyFS("older.kv", os.DirFS("a.kv")); err != nil {
+			t.Fatal(err)
+		}
 		in := &lineByLine{lines: []string{`{"id":"e1"}` + "\n", `{"id":"e2"}` + "\n", `{"id":"e3"}` + "\n"}}
 		in.onRead = func(delivered int) {
 			if delivered == 1 {

@@ -11,12 +11,17 @@ import (
 	"kvsh/cmd/internal/terminal"
 )
 
-// runAfterOpen runs a command on t.kv, and calls meanwhile after its session has opened the
-// database. Unlike runLine, it does not check for a replacement first.
+// runAfterOpen runs a command on t.kv, with in.env as stdin, and calls meanwhile after its session
+// has opened the database. Unlike runLine, it does not check for a replacement first.
 func runAfterOpen(t *testing.T, line string, meanwhile func()) (errs string, err error) {
 	t.Helper()
 	var o, e sharedOutput
-	s := session.NewSession(terminal.Streams{In: strings.NewReader(""), Out: &o, Err: &e, LookupEnv: noVariables})
+	in, err := os.Open("in.env")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer in.Close()
+	s := session.NewSession(terminal.Streams{In: in, Out: &o, Err: &e, LookupEnv: noVariables})
 	s.Settings.DB, s.Running = "t.kv", t.Context()
 	if _, err := s.Files(); err != nil {
 		t.Fatal(err)
@@ -42,6 +47,9 @@ func TestJobsStartOverOnAReplacedDatabase(t *testing.T) {
 		{"snapshot save -", "t.kv get a"},
 		{"try -y -- kvsh cp a b", "t.kv get b"},
 		{"import in.env", "t.kv get b"},
+		{"import --batch 1 in.env", "t.kv get b"},
+		{"import --format env", "t.kv get b"},
+		{"compact", "t.kv get a"},
 	} {
 		prepare := func(t *testing.T) {
 			t.Chdir(t.TempDir())

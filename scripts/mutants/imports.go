@@ -93,13 +93,13 @@ var importMutants = []mutant{
 		tests: "^TestStartOverIfReplaced$",
 	},
 	{
-		name: "import: a live import warns at once", promise: "no field is dropped in silence", file: "cmd/importexport/import_live.go",
+		name: "import: a live import warns at once", promise: "no field is dropped in silence", file: "cmd/importexport/import_batches.go",
 		old: `!batch.IsLast()`, new: `false`,
 		tests: "^TestLiveImportWarnsAtOnce$",
 	},
 	{
-		name: "import: a live import reports lost batches", promise: "a loss is not silent", file: "cmd/importexport/import_live.go",
-		old: "\tl.checkSameTarget()\n", new: "",
+		name: "import: a live import reports lost batches", promise: "a loss is not silent", file: "cmd/importexport/import_batches.go",
+		old: "\tl.failLater(l.checkTargetAfter(result))\n", new: "",
 		tests: "^TestLiveImportReportsLostBatches$",
 	},
 }
