@@ -11,4 +11,8 @@ type Span struct {
 
 	// Keep is a revision in the span whose value stays, or 0 if there is none.
 	Keep Rev
+
+	// IsEncrypted means that the values are erased because the newest one was encrypted, which
+	// nobody has confirmed. An old copy of a replica then keeps a current value from another commit.
+	IsEncrypted bool
 }

@@ -125,7 +125,7 @@ func (e *eraser) indexRules() {
 		}
 		for i := range note.rules {
 			rule := &note.rules[i]
-			e.rules[rule.key] = append(e.rules[rule.key], activeRule{rule, note, e.bounds})
+			e.rules[rule.key] = append(e.rules[rule.key], activeRule{erasureRule: rule, note: note, bounds: e.bounds})
 		}
 	}
 }
@@ -166,6 +166,15 @@ type activeRule struct {
 	*erasureRule
 	note   *forgetNote
 	bounds ruleBounds
+	spared engine.Rev // the current value of an old copy, if the rule keeps it
+}
+
+// spareIfUnknown is called with the newest version of the key. An encryption leaves that in an old
+// copy, where it may be the only one, unless it is the very value that was encrypted.
+func (r *activeRule) spareIfUnknown(newest *table.Version) {
+	if r.bounds == byStamp && r.isEncrypted && newest.Stamp != r.plainStamp {
+		r.spared = newest.Rev
+	}
 }
 
 // isWithin reports whether a commit is between the first and the last one of the rule.
@@ -184,6 +193,9 @@ func (r activeRule) isWithin(rev engine.Rev, stamp engine.Stamp) bool {
 // isKept reports whether a commit wrote the value that the rule keeps. The rule has no stamp for
 // that value if its database no longer had it.
 func (r activeRule) isKept(rev engine.Rev, stamp engine.Stamp) bool {
+	if rev == r.spared {
+		return true
+	}
 	if r.bounds == byStamp && r.keepStamp != 0 {
 		return stamp == r.keepStamp
 	}
@@ -235,7 +247,7 @@ const noNewerVersion = engine.Newest
 // add copies a version, drops it, or replaces it with a delete.
 func (c *versionCopier) add(v *table.Version) error {
 	if !bytes.Equal(v.Key, c.key) {
-		c.beginKey(v.Key)
+		c.beginKey(v)
 	}
 	newerRev, standIn := c.previousRev, c.standIn
 	c.previousRev, c.standIn = v.Rev, nil
@@ -263,9 +275,12 @@ func (c *versionCopier) add(v *table.Version) error {
 	return c.write(v)
 }
 
-func (c *versionCopier) beginKey(ikey []byte) {
-	c.key = append(c.key[:0], ikey...)
-	c.keyRules = c.rulesOf(table.SplitKey(ikey))
+func (c *versionCopier) beginKey(newest *table.Version) {
+	c.key = append(c.key[:0], newest.Key...)
+	c.keyRules = c.rulesOf(table.SplitKey(newest.Key))
+	for i := range c.keyRules.own {
+		c.keyRules.own[i].spareIfUnknown(newest)
+	}
 	c.previousRev, c.hasCopied, c.recorded, c.standIn = noNewerVersion, false, 0, nil
 }
 

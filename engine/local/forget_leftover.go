@@ -171,3 +171,24 @@ func removeLeftover(old, successor *vfs.Dir, o *Options) error {
 	}
 	return f.removeOld(old.Path())
 }
+
+// RemoveOldCopy removes one of the OldCopies. Its directory stays if the user has files there.
+func RemoveOldCopy(path string, o Options) error {
+	fsys := vfs.OrOS(o.FS)
+	dir := vfs.At(fsys, path)
+	info, err := dir.Stat(".")
+	if err != nil {
+		return err
+	}
+	if err := removeData(fsys, path, info); err != nil || mayHaveUserFiles(dir) {
+		return err
+	}
+	return manifest.Remove(fsys, path, info)
+}
+
+func mayHaveUserFiles(dir *vfs.Dir) bool {
+	top, topErr := dir.ReadDir(".")
+	inFolders, err := manifest.UserFiles(dir)
+	isOfUser := func(e fs.DirEntry) bool { return !manifest.IsOwn(e.Name()) }
+	return topErr != nil || err != nil || len(inFolders) > 0 || slices.ContainsFunc(top, isOfUser)
+}

@@ -33,7 +33,8 @@ import (
 //
 //	note  ID of the database (16 bytes), id, time in Unix seconds, rev, stamp, beginning, number
 //	      of rules, the rules
-//	rule  keyHash (16 bytes), first, last, keep, firstStamp, lastStamp, keepStamp
+//	rule  keyHash (16 bytes), first, last, keep, firstStamp, lastStamp, keepStamp,
+//	      1 if isEncrypted or else 0, plainStamp
 const (
 	notesFile  = manifest.LocksDir + "/.forgotten"
 	notesMagic = "kvshfgt1"
@@ -93,6 +94,10 @@ type erasureRule struct {
 	// These are the same bounds as stamps. They are for an old replica, whose revisions may mean
 	// other commits since the source was restored.
 	firstStamp, lastStamp, keepStamp engine.Stamp
+
+	// plainStamp belongs to the newest erased value, if isEncrypted; see engine.Span.IsEncrypted.
+	isEncrypted bool
+	plainStamp  engine.Stamp
 }
 
 // isWholePast reports whether the rule covers all values up to its end, and the sync conflicts.
@@ -107,6 +112,7 @@ func newNote(man *manifest.Manifest, end log.Position, spans []engine.Span, now 
 	}
 	for _, span := range spans {
 		rule := erasureRule{key: hashKey(span.Family, span.Key), first: span.First, last: min(span.Last, end.Rev), keep: span.Keep}
+		rule.isEncrypted = span.IsEncrypted
 		if rule.isWholePast() {
 			// The rule ends just before the next commit.
 			rule.lastStamp = end.Stamp.Next(now) - 1
@@ -116,7 +122,7 @@ func newNote(man *manifest.Manifest, end log.Position, spans []engine.Span, now 
 	return note
 }
 
-// observe adjusts the stamps of a new rule to a version of its key.
+// observe adjusts the stamps of a new rule to the versions of its key, newest first.
 func (r *erasureRule) observe(rev engine.Rev, stamp engine.Stamp) {
 	switch {
 	case rev == r.keep:
@@ -124,6 +130,8 @@ func (r *erasureRule) observe(rev engine.Rev, stamp engine.Stamp) {
 	case r.isWholePast():
 		if rev > r.last {
 			r.lastStamp = min(r.lastStamp, stamp-1)
+		} else if r.isEncrypted && r.plainStamp == 0 {
+			r.plainStamp = stamp
 		}
 	case r.first <= rev && rev <= r.last:
 		if r.firstStamp == 0 || stamp < r.firstStamp {
@@ -205,6 +213,11 @@ func encodeNotes(notes []forgetNote) []byte {
 			b = append(b, r.key[:]...)
 			add(uint64(r.first), uint64(r.last), uint64(r.keep))
 			add(uint64(r.firstStamp), uint64(r.lastStamp), uint64(r.keepStamp))
+			if r.isEncrypted {
+				add(1, uint64(r.plainStamp))
+			} else {
+				add(0, 0)
+			}
 		}
 	}
 	return binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
@@ -228,6 +241,7 @@ func decodeNotes(content []byte) (notes []forgetNote, ok bool) {
 			r := erasureRule{key: in.id()}
 			r.first, r.last, r.keep = engine.Rev(in.number()), engine.Rev(in.number()), engine.Rev(in.number())
 			r.firstStamp, r.lastStamp, r.keepStamp = engine.Stamp(in.number()), engine.Stamp(in.number()), engine.Stamp(in.number())
+			r.isEncrypted, r.plainStamp = in.number() == 1, engine.Stamp(in.number())
 			note.rules = append(note.rules, r)
 		}
 		notes = append(notes, note)

@@ -347,6 +347,40 @@ func (w *erasureWorld) eachVersion(path string, f func(familyKey, engine.Entry) 
 	}
 }
 
+// A forget that is killed while it salvages a damaged old copy loses nothing that was readable.
+func TestKillForgetBesideDamagedCopy(t *testing.T) {
+	search.Rounds(t, 12, func(t *testing.T, r *rand.Rand) {
+		w := &erasureWorld{t: t, r: r, db: db(filepath.Join(testenv.MemoryDir(t), "test.kv")), took: 50 * time.Millisecond}
+		w.must("set", "pin", "erased-pin")
+		w.save()
+		w.must("-c", "set rent damaged-rent; set note only-here")
+		w.must("restore", "-y", "--replace", w.snapshot)
+		old := w.paths()[0]
+		segment := fileWith(t, old, "damaged-rent")
+		content, err := os.ReadFile(segment)
+		if err == nil {
+			err = os.WriteFile(segment, bytes.Replace(content, []byte("damaged-rent"), []byte("damaged-XXXX"), 1), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		args := []string{"forget", "-y", "pin"}
+		for range 3 {
+			w.runAndKill("", args)
+		}
+		if r := w.run("", args...); r.code > 1 {
+			t.Fatalf("forget = %d: %s", r.code, r.stderr)
+		}
+		if file := fileWith(t, filepath.Dir(old), "erased-pin"); file != "" {
+			t.Errorf("%s still has the value", file)
+		}
+		if got := db(old).must(t, "", "get", "note"); got != "only-here" {
+			t.Errorf("in the old copy, note = %q, want only-here", got)
+		}
+	})
+}
+
 // Processes that encrypt different keys at the same time all succeed, also beside an old copy.
 func TestEncryptingInParallel(t *testing.T) {
 	d, snapshot := newDB(t), filepath.Join(t.TempDir(), "s.kvs")

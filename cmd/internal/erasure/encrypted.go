@@ -18,6 +18,8 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/ospath"
+	"kvsh/engine/repair"
 	"kvsh/engine/table"
 	"kvsh/format"
 	"kvsh/format/secret"
@@ -244,7 +246,7 @@ func erasePlainText(ctx context.Context, s *session.Session, encryptions []sessi
 
 	p, err := newPlan(ctx, s, targetsOf(encryptions))
 	if err == nil {
-		err = p.checkQuarantines()
+		err = p.checkQuarantines(ctx)
 	}
 	if err == nil {
 		err = p.erase(ctx, p.describePlainText())
@@ -256,22 +258,71 @@ func erasePlainText(ctx context.Context, s *session.Session, encryptions []sessi
 	return nil
 }
 
-// checkQuarantines returns an error if the erasure would remove a table in quarantine/, which may be
-// the only copy of other keys' writes. Unlike forget, an encryption has not been confirmed.
-func (p *Plan) checkQuarantines() error {
+var errHasOtherWrites = errors.New("has writes that are not in the database")
+
+// checkQuarantines returns an error if the erasure would remove what may be the only copy of other
+// keys' writes. Unlike forget, an encryption has not been confirmed.
+func (p *Plan) checkQuarantines(ctx context.Context) error {
+	if dbpath.IsURL(p.s.Path()) {
+		return nil
+	}
 	paths := []string{p.s.Path()}
 	for _, c := range p.copies {
 		paths = append(paths, c.path)
 	}
+	refusal := func(file string, review ...string) error {
+		return &exit.Error{
+			Code: exit.Refused,
+			Err:  fmt.Errorf("that would also remove %s, which %w", file, errHasOtherWrites),
+			Hint: notice.Note("review them, delete that file, and repeat the write", notice.Sh(review...)),
+		}
+	}
+
 	for _, path := range paths {
 		for _, file := range quarantinedIn(path) {
 			if filepath.Ext(file) == table.Suffix {
-				return exit.Refusedf("that would also remove %s, which has writes that are not in the database", file).
-					WithHint("review that table with check, and delete it")
+				return refusal(file, "kvsh", path, "check")
 			}
+		}
+		file, err := p.remnantOfOtherKeys(ctx, path)
+		if err != nil {
+			return err
+		}
+		if file != "" {
+			return refusal(ospath.Join(path, file), "kvsh", path, "log", "--uncommitted")
 		}
 	}
 	return nil
+}
+
+// remnantOfOtherKeys returns a file in the quarantine of the database at path that has a complete
+// transaction with writes to other keys than the targets. It returns "" if there is none.
+func (p *Plan) remnantOfOtherKeys(ctx context.Context, path string) (file string, _ error) {
+	if len(quarantinedIn(path)) == 0 {
+		return "", nil
+	}
+	remnants, err := repair.Remnants(ctx, nil, path)
+	if err != nil {
+		return "", err
+	}
+	isTarget := make(map[dbconn.QueuedKey]bool)
+	for _, t := range p.targets {
+		isTarget[t.QueuedKey] = true
+	}
+	isOfOtherKey := func(w engine.Write) bool {
+		return !engine.IsReserved(w.Family) && !isTarget[dbconn.QueuedKey{Family: w.Family, Key: w.Key}]
+	}
+	matters := func(u repair.Uncommitted) bool { return u.Bad == "" && slices.ContainsFunc(u.Writes, isOfOtherKey) }
+
+	for _, r := range remnants {
+		if r.Kind != repair.Quarantined {
+			continue
+		}
+		if all, err := r.Transactions(ctx); err != nil || slices.ContainsFunc(all, matters) {
+			return r.File, err
+		}
+	}
+	return "", nil
 }
 
 // preview is Written for a dry run.
@@ -293,7 +344,7 @@ func preview(ctx context.Context, s *session.Session, keys, inPlace []dbconn.Que
 	}
 	p, err := newPlan(ctx, s, targets)
 	if err == nil {
-		err = p.checkQuarantines()
+		err = p.checkQuarantines(ctx)
 	}
 	if err != nil {
 		return &exit.Error{Code: exit.IO, Err: fmt.Errorf("the plain text could not be erased: %w", err)}
@@ -324,9 +375,12 @@ func nameKeys(first string, n int64) string {
 func notErasedError(s *session.Session, keys []dbconn.QueuedKey, err error) error {
 	commands := s.ForgetEarlierCommands(keys)
 	hint := exit.HintOf(err)
-	if hint.IsZero() {
+	switch {
+	case hint.IsZero():
 		hint = notice.Hint("to erase it, repeat the write, or run")
-	} else {
+	case errors.Is(err, errHasOtherWrites):
+		commands = nil // forget would remove these writes.
+	default:
 		commands[0] = commands[0].WithLabel("afterwards, repeat the write, or run")
 	}
 	hint.Commands = slices.Concat(hint.Commands, commands)

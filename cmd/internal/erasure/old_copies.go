@@ -15,6 +15,8 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/repair"
+	"kvsh/format"
 )
 
 // A restore or a repair keeps the database that it replaces as NAME-old-TIME.kv. Such an old copy
@@ -27,12 +29,25 @@ import (
 //
 // An encryption has not been confirmed, so it spares what may exist nowhere else: a current value
 // that the database does not erase too, and all such values in the copy of an unrelated database.
+//
+// The unreadable parts of a damaged copy may have the values too. So forget repairs such a copy
+// first, which drops these parts, just as it drops quarantined records. An encryption fails instead.
 
 // An oldCopy is an old copy that has values to erase.
 type oldCopy struct {
 	path   string
 	spans  []engine.Span
 	values int64
+
+	// damage is the error that has kept the values from being selected, if any.
+	damage error
+}
+
+func (c oldCopy) String() string {
+	if c.damage != nil {
+		return "any values in " + c.path + " and its damaged parts"
+	}
+	return format.HumanPlural(c.values, "value") + " in " + c.path
 }
 
 // selectInCopies returns the old copies at some paths that have values to erase, oldest first. main
@@ -45,11 +60,13 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 	moved := slices.Clone(main.moved)
 	for _, path := range slices.Backward(paths) {
 		sel, values, err := p.selectInCopy(ctx, path, main, moved)
-		if err != nil {
+		switch {
+		case p.maySalvageAfter(err) && isRepairable(ctx, path):
+			copies = slices.Insert(copies, 0, oldCopy{path: path, damage: err})
+		case err != nil:
 			return nil, p.copyError(ctx, path, err)
-		}
-		if values > 0 {
-			copies = slices.Insert(copies, 0, oldCopy{path, sel.spans(), values})
+		case values > 0:
+			copies = slices.Insert(copies, 0, oldCopy{path: path, spans: sel.spans(), values: values})
 			moved = append(moved, sel.moved...)
 		}
 	}
@@ -67,8 +84,7 @@ func (p *Plan) selectInCopy(
 	}
 	defer db.Close()
 
-	// The targets are either all of forget, or all of encryptions.
-	isEncryption := p.targets[0].scope != allValues && p.targets[0].scope != earlierValues
+	isEncryption := p.isEncryption()
 	if isEncryption && !isSameDatabase(db.Source(), main.source) {
 		sel = &selection{}
 		sel.moved, err = findEqual(ctx, db, slices.Concat(main.erased, moved), nil)
@@ -95,8 +111,11 @@ func (p *Plan) selectInCopy(
 			current := versions[0]
 			kept, hasKept := main.kept[t.QueuedKey]
 			isOnlyHere := !isErasedInMain[storedValue{t.Family, changes.Version{Key: t.Key, Sum: current.sum}}]
-			if (hasKept && current.sum == kept) || (isEncryption && isOnlyHere) {
+			switch {
+			case hasKept && current.sum == kept:
 				span.Keep = current.Rev
+			case isEncryption && isOnlyHere:
+				span.Keep, p.isSpared[path] = current.Rev, true
 			}
 		}
 		sel.own = append(sel.own, span)
@@ -156,14 +175,18 @@ func (p *Plan) eraseInCopies(ctx context.Context) error {
 			return err
 		}
 
-		err = p.eraseInEach(ctx, paths)
-		if err == nil {
+		switch err := p.eraseInEach(ctx, paths); {
+		case err == nil:
 			done = append(done, paths...)
-		} else if ctx.Err() != nil || !p.s.DB.RefreshIfReplaced(err) {
+		case errors.Is(err, errSalvaged):
+		case ctx.Err() != nil || !p.s.DB.RefreshIfReplaced(err):
 			return err
 		}
 	}
 }
+
+// errSalvaged means that a damaged old copy was repaired, and the values must be selected again.
+var errSalvaged = errors.New("an old database was salvaged")
 
 // eraseInEach erases the values in the old copies at some paths, oldest first.
 func (p *Plan) eraseInEach(ctx context.Context, paths []string) error {
@@ -180,13 +203,58 @@ func (p *Plan) eraseInEach(ctx context.Context, paths []string) error {
 		return err
 	}
 
+	// A damaged copy comes first, because it may have a rename that concerns the others.
+	if i := slices.IndexFunc(copies, func(c oldCopy) bool { return c.damage != nil }); i >= 0 {
+		return p.salvage(ctx, copies[i].path, copies[i].damage)
+	}
 	for _, c := range copies {
 		prepare := func() ([]engine.Span, error) { return c.spans, p.checkIsOldCopy(c.path) }
-		if err := local.ForgetSpans(ctx, c.path, prepare, optionsFor(p.s, c.path)); err != nil {
+		err := local.ForgetSpans(ctx, c.path, prepare, optionsFor(p.s, c.path))
+		if p.maySalvageAfter(err) {
+			return p.salvage(ctx, c.path, err)
+		}
+		if err != nil {
 			return p.copyError(ctx, c.path, err)
 		}
 	}
 	return nil
+}
+
+// maySalvageAfter reports whether err means that an old copy is damaged, and may be salvaged.
+func (p *Plan) maySalvageAfter(err error) bool {
+	return errors.Is(err, engine.ErrDamaged) && !p.isEncryption()
+}
+
+// isRepairable reports whether salvage can succeed, so that a dry run fails if forget would.
+func isRepairable(ctx context.Context, path string) bool {
+	_, err := repair.PlanFor(ctx, nil, path, repair.Options{})
+	return err == nil
+}
+
+// salvage replaces the old copy at path, whose use has failed with damage, with what is readable in
+// it. It returns errSalvaged if it succeeds. After a kill, the damaged files are another old copy.
+func (p *Plan) salvage(ctx context.Context, path string, damage error) error {
+	if err := p.checkIsOldCopy(path); err != nil {
+		return err
+	}
+	options := repair.Options{Wait: p.s.Settings.EngineWait()}
+	plan, err := repair.InPlace(ctx, nil, path, options)
+	if loss, ok := errors.AsType[*repair.LossError](err); ok {
+		options.AcceptLoss = loss.Plan.LossN
+		plan, err = repair.InPlace(ctx, nil, path, options)
+	}
+	if err == nil && plan.Kept == "" {
+		err = damage
+	}
+	if err != nil {
+		return p.copyError(ctx, path, err)
+	}
+
+	if err := local.RemoveOldCopy(plan.Kept, local.Options{}); err != nil {
+		return p.copyError(ctx, plan.Kept, err)
+	}
+	p.s.Note(path + " was damaged, and now has only what was readable")
+	return errSalvaged
 }
 
 // checkIsOldCopy returns engine.ErrReplaced if path is no longer an old copy. A running forget uses

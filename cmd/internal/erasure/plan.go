@@ -35,6 +35,8 @@ type Plan struct {
 	moved   []storedValue
 	copies  []oldCopy
 
+	isSpared map[string]bool // the old copies that keep a current value of their own
+
 	isTrimmed bool // the history of a directory no longer has its first commit
 
 	// secrets are read while they still exist, in order to find them in the shell's history later.
@@ -63,7 +65,7 @@ func NewPlan(ctx context.Context, s *session.Session, keys []string, keepCurrent
 // newPlan counts the values of the targets, and fails if it can tell that Erase would.
 func newPlan(ctx context.Context, s *session.Session, targets []target) (*Plan, error) {
 	for {
-		p := &Plan{s: s, targets: targets}
+		p := &Plan{s: s, targets: targets, isSpared: make(map[string]bool)}
 		for _, t := range targets {
 			p.secrets.keys = append(p.secrets.keys, t.Key)
 		}
@@ -86,6 +88,9 @@ func newPlan(ctx context.Context, s *session.Session, targets []target) (*Plan, 
 }
 
 func (p *Plan) keepsCurrent() bool { return p.targets[0].scope != allValues }
+
+// isEncryption reports whether the targets are of encryptions. Otherwise they are all of forget.
+func (p *Plan) isEncryption() bool { return p.keepsCurrent() && p.targets[0].scope != earlierValues }
 
 // optionsFor returns the options with which to rewrite the database at path.
 func optionsFor(s *session.Session, path string) local.Options {
@@ -144,7 +149,7 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 	// A killed replacement may have left a whole database at NAME.new, which the rewrite turns into
 	// an old copy. Anything else there is unreadable, and the rewrite removes it.
 	unfinished, _ := p.selectInCopies(ctx, []string{backup.ResolveLinks(path) + manifest.FreshSuffix}, sel)
-	p.copies = append(p.copies, unfinished...)
+	p.copies = append(p.copies, slices.DeleteFunc(unfinished, func(c oldCopy) bool { return c.damage != nil })...)
 	return nil
 }
 
@@ -297,7 +302,7 @@ func (p *Plan) describeElsewhere() (parts []string) {
 		parts = append(parts, format.HumanPlural(int64(len(p.moved)), "value")+under+session.JoinFirst(names, int64(len(names))))
 	}
 	for _, c := range p.copies {
-		parts = append(parts, format.HumanPlural(c.values, "value")+" in "+c.path)
+		parts = append(parts, c.String())
 	}
 	return parts
 }

@@ -129,7 +129,7 @@ func (t *target) span(versions []version, upTo engine.Rev, now time.Time) (span 
 	// The span ends just before the write that has replaced the secret, if there is one.
 	for _, v := range versions {
 		if v.Rev == t.secretRev && v.Stamp == t.secretStamp {
-			span.Keep = v.Rev
+			span.Keep, span.IsEncrypted = v.Rev, true
 			return span, true
 		}
 		span.Last = v.Rev - 1

@@ -2,6 +2,7 @@ package erasure
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,7 +35,7 @@ func (p *Plan) NoteOtherCopies(ctx context.Context) {
 		if p.keepsCurrent() && len(others) == 0 {
 			s.Note("any earlier snapshots and exports keep the values")
 		}
-		for _, path := range append(others, p.sparedQuarantines()...) {
+		for _, path := range slices.Concat(others, slices.Sorted(maps.Keys(p.isSpared)), p.sparedQuarantines()) {
 			s.Note("may still hold the values: " + path)
 		}
 	}
