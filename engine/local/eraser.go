@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"runtime/debug"
+	"slices"
 
 	"kvsh/engine"
 	"kvsh/engine/history"
@@ -172,9 +173,19 @@ type activeRule struct {
 // spareIfUnknown is called with the newest version of the key. An encryption leaves that in an old
 // copy, where it may be the only one, unless it is the very value that was encrypted.
 func (r *activeRule) spareIfUnknown(newest *table.Version) {
-	if r.bounds == byStamp && r.isEncrypted && newest.Stamp != r.plainStamp {
+	if r.bounds == byStamp && r.isEncrypted && !newest.Deleted && newest.Stamp != r.plainStamp {
 		r.spared = newest.Rev
 	}
+}
+
+// hasSparedValue reports whether spareIfUnknown has spared any value.
+func (e *eraser) hasSparedValue() bool {
+	for _, rules := range e.rules {
+		if slices.ContainsFunc(rules, func(r activeRule) bool { return r.spared != 0 }) {
+			return true
+		}
+	}
+	return false
 }
 
 // isWithin reports whether a commit is between the first and the last one of the rule.

@@ -172,23 +172,9 @@ func removeLeftover(old, successor *vfs.Dir, o *Options) error {
 	return f.removeOld(old.Path())
 }
 
-// RemoveOldCopy removes one of the OldCopies. Its directory stays if the user has files there.
-func RemoveOldCopy(path string, o Options) error {
-	fsys := vfs.OrOS(o.FS)
-	dir := vfs.At(fsys, path)
-	info, err := dir.Stat(".")
-	if err != nil {
-		return err
-	}
-	if err := removeData(fsys, path, info); err != nil || mayHaveUserFiles(dir) {
-		return err
-	}
-	return manifest.Remove(fsys, path, info)
-}
-
-func mayHaveUserFiles(dir *vfs.Dir) bool {
-	top, topErr := dir.ReadDir(".")
-	inFolders, err := manifest.UserFiles(dir)
-	isOfUser := func(e fs.DirEntry) bool { return !manifest.IsOwn(e.Name()) }
-	return topErr != nil || err != nil || len(inFolders) > 0 || slices.ContainsFunc(top, isOfUser)
+// RemoveOldCopy removes one of the OldCopies of the database at path, and moves the user's own
+// files from it to that database.
+func RemoveOldCopy(old, path string, o Options) error {
+	o.FS = vfs.OrOS(o.FS)
+	return removeLeftover(vfs.At(o.FS, old), vfs.At(o.FS, path), &o)
 }

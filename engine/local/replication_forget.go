@@ -258,5 +258,14 @@ func (r *receiver) forgetterOfOld(path string, notes []forgetNote) (*forgetter, 
 		return nil, err
 	}
 	f.repeated = missingNotes(man.Ident.ID, notes, own)
+
+	// Only a forget that somebody has confirmed may drop the quarantine.
+	quarantined, _ := dir.ReadDir(manifest.QuarantineDir)
+	isConfirmed := func(n forgetNote) bool {
+		return !slices.ContainsFunc(n.rules, func(r erasureRule) bool { return r.isEncrypted })
+	}
+	if len(quarantined) > 0 && len(f.repeated) > 0 && !slices.ContainsFunc(f.repeated, isConfirmed) {
+		return nil, errors.New("its quarantine/ would be removed too")
+	}
 	return f, nil
 }

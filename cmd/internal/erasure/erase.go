@@ -46,6 +46,9 @@ func (p *Plan) eraseInDirectory(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := p.salvageCopies(ctx); err != nil {
+		return err
+	}
 	if err := p.eraseInCopies(ctx); err != nil {
 		return err
 	}

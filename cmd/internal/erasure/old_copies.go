@@ -15,7 +15,6 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/local"
-	"kvsh/engine/repair"
 	"kvsh/format"
 )
 
@@ -29,9 +28,6 @@ import (
 //
 // An encryption has not been confirmed, so it spares what may exist nowhere else: a current value
 // that the database does not erase too, and all such values in the copy of an unrelated database.
-//
-// The unreadable parts of a damaged copy may have the values too. So forget repairs such a copy
-// first, which drops these parts, just as it drops quarantined records. An encryption fails instead.
 
 // An oldCopy is an old copy that has values to erase.
 type oldCopy struct {
@@ -39,20 +35,20 @@ type oldCopy struct {
 	spans  []engine.Span
 	values int64
 
-	// damage is the error that has kept the values from being selected, if any.
-	damage error
+	// isDamaged means that the copy must be salvaged first. values may then be 0.
+	isDamaged bool
 }
 
 func (c oldCopy) String() string {
-	if c.damage != nil {
+	if c.isDamaged {
 		return "any values in " + c.path + " and its damaged parts"
 	}
 	return format.HumanPlural(c.values, "value") + " in " + c.path
 }
 
 // selectInCopies returns the old copies at some paths that have values to erase, oldest first. main
-// is the selection in the database itself.
-func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selection) (copies []oldCopy, _ error) {
+// is the selection in the database itself. Unless maySalvage is set, damage is an error.
+func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selection, maySalvage bool) (copies []oldCopy, _ error) {
 	// Compare without the extension, so that NAME-old-TIME-2.kv sorts after NAME-old-TIME.kv.
 	stem := func(path string) string { return strings.TrimSuffix(path, filepath.Ext(path)) }
 	paths = slices.SortedFunc(slices.Values(paths), func(a, b string) int { return cmp.Compare(stem(a), stem(b)) })
@@ -60,11 +56,15 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 	moved := slices.Clone(main.moved)
 	for _, path := range slices.Backward(paths) {
 		sel, values, err := p.selectInCopy(ctx, path, main, moved)
+		isDamaged := false
+		if maySalvage && (err != nil || values > 0) {
+			isDamaged, err = p.needsSalvage(ctx, path, err)
+		}
 		switch {
-		case p.maySalvageAfter(err) && isRepairable(ctx, path):
-			copies = slices.Insert(copies, 0, oldCopy{path: path, damage: err})
 		case err != nil:
 			return nil, p.copyError(ctx, path, err)
+		case isDamaged:
+			copies = slices.Insert(copies, 0, oldCopy{path: path, values: values, isDamaged: true})
 		case values > 0:
 			copies = slices.Insert(copies, 0, oldCopy{path: path, spans: sel.spans(), values: values})
 			moved = append(moved, sel.moved...)
@@ -175,18 +175,14 @@ func (p *Plan) eraseInCopies(ctx context.Context) error {
 			return err
 		}
 
-		switch err := p.eraseInEach(ctx, paths); {
-		case err == nil:
+		err = p.eraseInEach(ctx, paths)
+		if err == nil {
 			done = append(done, paths...)
-		case errors.Is(err, errSalvaged):
-		case ctx.Err() != nil || !p.s.DB.RefreshIfReplaced(err):
+		} else if ctx.Err() != nil || !p.s.DB.RefreshIfReplaced(err) {
 			return err
 		}
 	}
 }
-
-// errSalvaged means that a damaged old copy was repaired, and the values must be selected again.
-var errSalvaged = errors.New("an old database was salvaged")
 
 // eraseInEach erases the values in the old copies at some paths, oldest first.
 func (p *Plan) eraseInEach(ctx context.Context, paths []string) error {
@@ -198,63 +194,18 @@ func (p *Plan) eraseInEach(ctx context.Context, paths []string) error {
 	if err != nil {
 		return err
 	}
-	copies, err := p.selectInCopies(ctx, paths, main)
+	copies, err := p.selectInCopies(ctx, paths, main, false)
 	if err != nil {
 		return err
 	}
 
-	// A damaged copy comes first, because it may have a rename that concerns the others.
-	if i := slices.IndexFunc(copies, func(c oldCopy) bool { return c.damage != nil }); i >= 0 {
-		return p.salvage(ctx, copies[i].path, copies[i].damage)
-	}
 	for _, c := range copies {
 		prepare := func() ([]engine.Span, error) { return c.spans, p.checkIsOldCopy(c.path) }
-		err := local.ForgetSpans(ctx, c.path, prepare, optionsFor(p.s, c.path))
-		if p.maySalvageAfter(err) {
-			return p.salvage(ctx, c.path, err)
-		}
-		if err != nil {
+		if err := local.ForgetSpans(ctx, c.path, prepare, optionsFor(p.s, c.path)); err != nil {
 			return p.copyError(ctx, c.path, err)
 		}
 	}
 	return nil
-}
-
-// maySalvageAfter reports whether err means that an old copy is damaged, and may be salvaged.
-func (p *Plan) maySalvageAfter(err error) bool {
-	return errors.Is(err, engine.ErrDamaged) && !p.isEncryption()
-}
-
-// isRepairable reports whether salvage can succeed, so that a dry run fails if forget would.
-func isRepairable(ctx context.Context, path string) bool {
-	_, err := repair.PlanFor(ctx, nil, path, repair.Options{})
-	return err == nil
-}
-
-// salvage replaces the old copy at path, whose use has failed with damage, with what is readable in
-// it. It returns errSalvaged if it succeeds. After a kill, the damaged files are another old copy.
-func (p *Plan) salvage(ctx context.Context, path string, damage error) error {
-	if err := p.checkIsOldCopy(path); err != nil {
-		return err
-	}
-	options := repair.Options{Wait: p.s.Settings.EngineWait()}
-	plan, err := repair.InPlace(ctx, nil, path, options)
-	if loss, ok := errors.AsType[*repair.LossError](err); ok {
-		options.AcceptLoss = loss.Plan.LossN
-		plan, err = repair.InPlace(ctx, nil, path, options)
-	}
-	if err == nil && plan.Kept == "" {
-		err = damage
-	}
-	if err != nil {
-		return p.copyError(ctx, path, err)
-	}
-
-	if err := local.RemoveOldCopy(plan.Kept, local.Options{}); err != nil {
-		return p.copyError(ctx, plan.Kept, err)
-	}
-	p.s.Note(path + " was damaged, and now has only what was readable")
-	return errSalvaged
 }
 
 // checkIsOldCopy returns engine.ErrReplaced if path is no longer an old copy. A running forget uses

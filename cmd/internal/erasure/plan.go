@@ -56,10 +56,16 @@ func NewPlan(ctx context.Context, s *session.Session, keys []string, keepCurrent
 	}
 
 	p, err := newPlan(ctx, s, targets)
-	if err == nil && p.values == 0 && len(p.copies) == 0 {
-		return nil, engine.ErrNotFound
+	hasValues := func(c oldCopy) bool { return c.values > 0 }
+	if err != nil || p.values > 0 || slices.ContainsFunc(p.copies, hasValues) {
+		return p, err
 	}
-	return p, err
+
+	// The key may be mistyped, so nothing is salvaged for it.
+	for _, c := range p.copies {
+		s.Alert("the damaged " + c.path + " could not be searched, and may hold values")
+	}
+	return nil, engine.ErrNotFound
 }
 
 // newPlan counts the values of the targets, and fails if it can tell that Erase would.
@@ -141,15 +147,15 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.copies, err = p.selectInCopies(ctx, paths, sel)
+	p.copies, err = p.selectInCopies(ctx, paths, sel, true)
 	if err != nil {
 		return err
 	}
 
 	// A killed replacement may have left a whole database at NAME.new, which the rewrite turns into
 	// an old copy. Anything else there is unreadable, and the rewrite removes it.
-	unfinished, _ := p.selectInCopies(ctx, []string{backup.ResolveLinks(path) + manifest.FreshSuffix}, sel)
-	p.copies = append(p.copies, slices.DeleteFunc(unfinished, func(c oldCopy) bool { return c.damage != nil })...)
+	unfinished, _ := p.selectInCopies(ctx, []string{backup.ResolveLinks(path) + manifest.FreshSuffix}, sel, false)
+	p.copies = append(p.copies, unfinished...)
 	return nil
 }
 

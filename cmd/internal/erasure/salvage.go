@@ -1,0 +1,71 @@
+package erasure
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/engine/manifest"
+	"kvsh/engine/repair"
+	"kvsh/engine/table"
+	"kvsh/engine/vfs"
+)
+
+// A damaged old copy cannot be rewritten, and its unreadable parts may have the values too. So
+// forget salvages it first: it repairs the copy, which drops these parts, just as forget drops
+// quarantined records. It fails instead if a table is damaged, because the user can often rescue
+// more keys from that than a repair does. An encryption has not been confirmed, and never salvages.
+
+// needsSalvage reports whether the old copy at path is damaged, and forget is to salvage it. readErr
+// is the result of selecting its values. It returns an error if the copy cannot be erased.
+func (p *Plan) needsSalvage(ctx context.Context, path string, readErr error) (bool, error) {
+	if p.isEncryption() || (readErr != nil && !errors.Is(readErr, engine.ErrDamaged)) {
+		return false, readErr
+	}
+	report, err := repair.Check(ctx, nil, path, false)
+	if err != nil || report.Verdict != repair.VerdictDamaged {
+		return false, cmp.Or(readErr, err)
+	}
+
+	for _, f := range report.Faults {
+		if filepath.Ext(f.File) == table.Suffix && !manifest.IsMended(vfs.At(vfs.OS, p.s.Path()), f.File) {
+			return false, fmt.Errorf("%s is damaged, and may have keys to rescue", f.File)
+		}
+	}
+	if _, err := repair.PlanFor(ctx, nil, path, repair.Options{}); err != nil {
+		return false, cmp.Or(readErr, err)
+	}
+	return true, nil
+}
+
+// salvageCopies salvages the damaged old copies that the plan has named.
+func (p *Plan) salvageCopies(ctx context.Context) error {
+	for _, c := range p.copies {
+		if !c.isDamaged {
+			continue
+		}
+		if err := p.salvage(ctx, c.path); err != nil {
+			return p.copyError(ctx, c.path, err)
+		}
+	}
+	return nil
+}
+
+// salvage replaces an old copy with what is readable in it. After a kill, the damaged files are
+// another old copy.
+func (p *Plan) salvage(ctx context.Context, path string) error {
+	options := repair.Options{Wait: p.s.Settings.EngineWait()}
+	plan, err := repair.InPlace(ctx, nil, path, options)
+	if loss, ok := errors.AsType[*repair.LossError](err); ok {
+		options.AcceptLoss = loss.Plan.LossN
+		plan, err = repair.InPlace(ctx, nil, path, options)
+	}
+	if err != nil || plan.Kept == "" {
+		return err
+	}
+	return local.RemoveOldCopy(plan.Kept, path, local.Options{})
+}
