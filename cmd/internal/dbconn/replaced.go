@@ -154,6 +154,20 @@ func (c *Conn) StartOverIfReplaced(ctx context.Context, job func() error) error 
 	}
 }
 
+// WithFewAttempts returns a job for StartOverIfReplaced whose tenth error is final. It is for a job
+// that must end, and that runs a program of the user, which may cause the replacement each time.
+func WithFewAttempts(job func() error) func() error {
+	attempts := 0
+	return func() error {
+		attempts++
+		err := job()
+		if err != nil && attempts >= 10 {
+			return FinalError{err}
+		}
+		return err
+	}
+}
+
 // A FinalError is an error after which StartOverIfReplaced does not run its job again.
 type FinalError struct{ Err error }
 

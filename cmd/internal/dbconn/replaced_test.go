@@ -1,6 +1,7 @@
 package dbconn
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -29,6 +30,17 @@ func TestLoadRepeatableSurvivesAForget(t *testing.T) {
 		if counts.Added != 4 || err != nil {
 			t.Errorf("LoadRepeatable(values of %d bytes) = %+v, %v, want 4 added", size, counts, err)
 		}
+	}
+}
+
+func TestWithFewAttempts(t *testing.T) {
+	c, runs := connect(t, "secret"), 0
+	err := c.StartOverIfReplaced(c.ctx, WithFewAttempts(func() error {
+		runs++
+		return engine.ErrReplaced
+	}))
+	if runs != 10 || !errors.Is(err, engine.ErrReplaced) {
+		t.Errorf("StartOverIfReplaced = %v after %d runs, want ErrReplaced after 10", err, runs)
 	}
 }
 
