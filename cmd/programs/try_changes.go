@@ -85,7 +85,7 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 		return err
 	}
 
-	// The real database may have been replaced or removed meanwhile. A write would create it anew.
+	// The real database may have been replaced or removed meanwhile. A write would create it again.
 	if _, err := s.DB.OpenCurrent(ctx); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func checkMayBePlain(ctx context.Context, s *session.Session, db backups.DB, tar
 	if !isDir {
 		dir = ospath.Dir(target)
 		if dbpath.IsDatabase(s.Path()) && holdsDatabase(dir, s.Path()) {
-			return nil // Whoever can read the file can read the database too.
+			return nil // Anyone who can read the file can read the database too.
 		}
 	}
 

@@ -60,7 +60,7 @@
 //	moved, same disk                prunes old files after a month, except one   the newest; asks at the old path
 //	moved, new disk and path        leaves the old files                         the newest; asks at the old path
 //	restored, same host and path    continues; waits 2-30 days unless --replace  the newest
-//	lost, and created anew          leaves the old files; a stand-in fails       asks; --latest stops at a stand-in
+//	lost, and created again         leaves the old files; a stand-in fails       asks; --latest stops at a stand-in
 //	rebuilt by a job                prunes all but the first two rounds          the newest
 //	restored elsewhere              leaves the old files                         the newest; may ask at the old path
 //	replica, recreated              spares the files that are ahead of it        the newest; warns of those files

@@ -199,7 +199,7 @@ func (d Database) findForked(own Series) Series {
 			return false
 		}
 
-		// A restore may count the revisions anew, and a replica that is behind may still catch up.
+		// A restore may restart the revisions, and a replica that is behind may still catch up.
 		isComparable := sameRestore(&d.Backup, &b) && !d.isBehind(b)
 		isContradicted := errors.Is(err, backup.ErrOtherHistory) || errors.Is(err, engine.ErrNotYet)
 		return (isComparable && isContradicted) || b.isRecordedAsForked()
