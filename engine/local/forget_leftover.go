@@ -173,8 +173,24 @@ func removeLeftover(old, successor *vfs.Dir, o *Options) error {
 }
 
 // RemoveOldCopy removes one of the OldCopies of the database at path, and moves the user's own
-// files from it to that database.
-func RemoveOldCopy(old, path string, o Options) error {
+// files from it to that database. If it is interrupted, FinishForget removes the rest, provided
+// that the old copy has a manifest by which to recognize it.
+func RemoveOldCopy(ctx context.Context, old, path string, o Options) error {
 	o.FS = vfs.OrOS(o.FS)
-	return removeLeftover(vfs.At(o.FS, old), vfs.At(o.FS, path), &o)
+	oldDir, dir := vfs.At(o.FS, old), vfs.At(o.FS, path)
+	man, err := manifest.Read(oldDir)
+	if err != nil {
+		return removeLeftover(oldDir, dir, &o)
+	}
+
+	if err := manifest.MakeFolders(dir, manifest.LocksDir); err != nil {
+		return err
+	}
+	if err := vfs.Replace(dir, leftoverFile, []byte(leftoverID(oldDir, man.Ident.Copy))); err != nil {
+		return err
+	}
+	if err := dir.SyncDir(manifest.LocksDir); err != nil {
+		return err
+	}
+	return removeLeftoverOf(ctx, path, &o)
 }

@@ -410,6 +410,26 @@ func TestFinishForget(t *testing.T) {
 	}
 }
 
+// What an interrupted RemoveOldCopy leaves is no old copy, and FinishForget removes it.
+func TestFinishRemovingOldCopy(t *testing.T) {
+	w := newForgetWorld(t)
+	w.set("", "token")
+	old := filepath.Join(w.dir, "source-old-20200101T000000Z.kv")
+	fixture.CopyTree(t, old, w.source)
+
+	if err := RemoveOldCopy(t.Context(), old, w.source, Options{FS: keepsSegments{vfs.OS}}); err == nil {
+		t.Fatal("RemoveOldCopy has removed the old copy")
+	}
+	if paths, err := OldCopies(w.source, Options{}); err != nil || len(paths) > 0 {
+		t.Errorf("OldCopies = %q, %v, want none", paths, err)
+	}
+
+	w.must(FinishForget(t.Context(), w.source, Options{}))
+	if _, err := vfs.OS.Stat(old); err == nil {
+		t.Errorf("%s still exists", old)
+	}
+}
+
 // keepsSegments is a file system on which no segment of a log can be removed.
 type keepsSegments struct{ vfs.FS }
 

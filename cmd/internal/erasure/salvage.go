@@ -33,7 +33,7 @@ func (p *Plan) needsSalvage(ctx context.Context, path string, readErr error) (bo
 
 	for _, f := range report.Faults {
 		if filepath.Ext(f.File) == table.Suffix && !manifest.IsMended(vfs.At(vfs.OS, p.s.Path()), f.File) {
-			return false, fmt.Errorf("%s is damaged, and may have keys to rescue", f.File)
+			return false, fmt.Errorf("%s is damaged or missing, and may have keys to rescue", f.File)
 		}
 	}
 	if _, err := repair.PlanFor(ctx, nil, path, repair.Options{}); err != nil {
@@ -48,24 +48,29 @@ func (p *Plan) salvageCopies(ctx context.Context) error {
 		if !c.isDamaged {
 			continue
 		}
-		if err := p.salvage(ctx, c.path); err != nil {
+		// Another forget may have removed the copy meanwhile.
+		if err := p.salvage(ctx, c.path); err != nil && !errors.Is(p.checkIsOldCopy(c.path), engine.ErrReplaced) {
 			return p.copyError(ctx, c.path, err)
 		}
 	}
 	return nil
 }
 
-// salvage replaces an old copy with what is readable in it. After a kill, the damaged files are
-// another old copy.
+// salvage replaces an old copy with what is readable in it. After a kill, the next forget
+// deals with the damaged files.
 func (p *Plan) salvage(ctx context.Context, path string) error {
 	options := repair.Options{Wait: p.s.Settings.EngineWait()}
-	plan, err := repair.InPlace(ctx, nil, path, options)
-	if loss, ok := errors.AsType[*repair.LossError](err); ok {
-		options.AcceptLoss = loss.Plan.LossN
-		plan, err = repair.InPlace(ctx, nil, path, options)
+	for {
+		plan, err := repair.InPlace(ctx, nil, path, options)
+
+		// The loss changes again if another forget has salvaged the copy meanwhile.
+		if errors.As(err, new(*repair.LossError)) && plan.LossN != options.AcceptLoss {
+			options.AcceptLoss = plan.LossN
+			continue
+		}
+		if err != nil || plan.Kept == "" {
+			return err
+		}
+		return local.RemoveOldCopy(ctx, plan.Kept, path, optionsFor(p.s, path))
 	}
-	if err != nil || plan.Kept == "" {
-		return err
-	}
-	return local.RemoveOldCopy(plan.Kept, path, local.Options{})
 }
