@@ -305,10 +305,7 @@ func (p *Plan) remnantOfOtherKeys(ctx context.Context, path string) (file string
 	if err != nil {
 		return "", err
 	}
-	isTarget := make(map[dbconn.QueuedKey]bool)
-	for _, t := range p.targets {
-		isTarget[t.QueuedKey] = true
-	}
+	isTarget := p.targetKeys()
 	isOfOtherKey := func(w engine.Write) bool {
 		return !engine.IsReserved(w.Family) && !isTarget[dbconn.QueuedKey{Family: w.Family, Key: w.Key}]
 	}

@@ -15,6 +15,7 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/repair"
 	"kvsh/format"
 )
 
@@ -124,7 +125,11 @@ func (p *Plan) selectInCopy(
 			return nil, 0, err
 		}
 	}
-	values += int64(len(erased))
+	uncommitted, err := p.countUncommitted(ctx, path)
+	if err != nil {
+		return nil, 0, err
+	}
+	values += int64(len(erased)) + uncommitted
 
 	sel.moved, err = findEqual(ctx, db, moved, erased)
 	if err != nil {
@@ -132,6 +137,33 @@ func (p *Plan) selectInCopy(
 	}
 	err = sel.addMoved(ctx, db, slices.Concat(erased, sel.moved))
 	return sel, values + int64(len(sel.moved)), err
+}
+
+// countUncommitted counts the values of the targets, whole or cut, in the torn tail and the other
+// remnants of the old copy at path. No read finds them, but a rewrite drops them.
+func (p *Plan) countUncommitted(ctx context.Context, path string) (values int64, _ error) {
+	remnants, err := repair.Remnants(ctx, nil, path)
+	if err != nil || len(remnants) == 0 {
+		return 0, err
+	}
+	isTarget := p.targetKeys()
+	for _, r := range remnants {
+		all, err := r.Transactions(ctx)
+		if err != nil {
+			return 0, err
+		}
+		for _, u := range all {
+			if u.Partial != nil {
+				u.Writes = append(u.Writes, *u.Partial)
+			}
+			for _, w := range u.Writes {
+				if len(w.Value) > 0 && isTarget[dbconn.QueuedKey{Family: w.Family, Key: w.Key}] {
+					values++
+				}
+			}
+		}
+	}
+	return values, nil
 }
 
 // isSameDatabase reports whether two results of local.DB.Source name copies of one database.

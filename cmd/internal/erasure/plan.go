@@ -63,7 +63,7 @@ func NewPlan(ctx context.Context, s *session.Session, keys []string, keepCurrent
 
 	// The key may be mistyped, so nothing is salvaged for it.
 	for _, c := range p.copies {
-		s.Alert("the damaged " + c.path + " could not be searched, and may hold values")
+		s.Alert("the damaged " + c.path + " could not be searched, and may hold values until you remove it")
 	}
 	return nil, engine.ErrNotFound
 }
@@ -203,6 +203,14 @@ func (p *Plan) openServer() (dbconn.Reader, remote.Store, error) {
 		return nil, nil, dbpath.ErrOnServer
 	}
 	return store, server, nil
+}
+
+func (p *Plan) targetKeys() map[dbconn.QueuedKey]bool {
+	isTarget := make(map[dbconn.QueuedKey]bool)
+	for _, t := range p.targets {
+		isTarget[t.QueuedKey] = true
+	}
+	return isTarget
 }
 
 func (p *Plan) keysByFamily() map[string][]string {
