@@ -1,11 +1,12 @@
 // Package erasure erases values for good. It serves the command forget, and the writes that replace
 // a plain value with the same value as a secret.
 //
-// The values of a key can be in four places:
+// The values of a key can be in five places:
 //
 //	its own history, and its sync conflicts          selection.go
 //	the history of a name that it had before         selection.go
 //	an old copy, which a restore or a repair keeps   old_copies.go
+//	a torn tail, a stray log or quarantine/          remnants.go
 //	the history of the kvsh shell                    shell_history.go
 //
 // The database is erased after its old copies, and its old names no later than the key itself. So

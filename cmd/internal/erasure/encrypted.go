@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -18,9 +17,6 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
-	"kvsh/engine/ospath"
-	"kvsh/engine/repair"
-	"kvsh/engine/table"
 	"kvsh/format"
 	"kvsh/format/secret"
 )
@@ -246,7 +242,7 @@ func erasePlainText(ctx context.Context, s *session.Session, encryptions []sessi
 
 	p, err := newPlan(ctx, s, targetsOf(encryptions))
 	if err == nil {
-		err = p.checkQuarantines(ctx)
+		err = p.checkRemnants(ctx)
 	}
 	if err == nil {
 		err = p.erase(ctx, p.describePlainText())
@@ -256,70 +252,6 @@ func erasePlainText(ctx context.Context, s *session.Session, encryptions []sessi
 	}
 	p.NoteOtherCopies(ctx)
 	return nil
-}
-
-var errHasOtherWrites = errors.New("has writes that are not in the database")
-
-// checkQuarantines returns an error if the erasure would remove what may be the only copy of other
-// keys' writes. Unlike forget, an encryption has not been confirmed.
-func (p *Plan) checkQuarantines(ctx context.Context) error {
-	if dbpath.IsURL(p.s.Path()) {
-		return nil
-	}
-	paths := []string{p.s.Path()}
-	for _, c := range p.copies {
-		paths = append(paths, c.path)
-	}
-	refusal := func(file string, review ...string) error {
-		return &exit.Error{
-			Code: exit.Refused,
-			Err:  fmt.Errorf("that would also remove %s, which %w", file, errHasOtherWrites),
-			Hint: notice.Note("review them, delete that file, and repeat the write", notice.Sh(review...)),
-		}
-	}
-
-	for _, path := range paths {
-		for _, file := range quarantinedIn(path) {
-			if filepath.Ext(file) == table.Suffix {
-				return refusal(file, "kvsh", path, "check")
-			}
-		}
-		file, err := p.remnantOfOtherKeys(ctx, path)
-		if err != nil {
-			return err
-		}
-		if file != "" {
-			return refusal(ospath.Join(path, file), "kvsh", path, "log", "--uncommitted")
-		}
-	}
-	return nil
-}
-
-// remnantOfOtherKeys returns a file in the quarantine of the database at path that has a complete
-// transaction with writes to other keys than the targets. It returns "" if there is none.
-func (p *Plan) remnantOfOtherKeys(ctx context.Context, path string) (file string, _ error) {
-	if len(quarantinedIn(path)) == 0 {
-		return "", nil
-	}
-	remnants, err := repair.Remnants(ctx, nil, path)
-	if err != nil {
-		return "", err
-	}
-	isTarget := p.targetKeys()
-	isOfOtherKey := func(w engine.Write) bool {
-		return !engine.IsReserved(w.Family) && !isTarget[dbconn.QueuedKey{Family: w.Family, Key: w.Key}]
-	}
-	matters := func(u repair.Uncommitted) bool { return u.Bad == "" && slices.ContainsFunc(u.Writes, isOfOtherKey) }
-
-	for _, r := range remnants {
-		if r.Kind != repair.Quarantined {
-			continue
-		}
-		if all, err := r.Transactions(ctx); err != nil || slices.ContainsFunc(all, matters) {
-			return r.File, err
-		}
-	}
-	return "", nil
 }
 
 // preview is Written for a dry run.
@@ -341,7 +273,7 @@ func preview(ctx context.Context, s *session.Session, keys, inPlace []dbconn.Que
 	}
 	p, err := newPlan(ctx, s, targets)
 	if err == nil {
-		err = p.checkQuarantines(ctx)
+		err = p.checkRemnants(ctx)
 	}
 	if err != nil {
 		return &exit.Error{Code: exit.IO, Err: fmt.Errorf("the plain text could not be erased: %w", err)}

@@ -15,7 +15,6 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/local"
-	"kvsh/engine/repair"
 	"kvsh/format"
 )
 
@@ -57,6 +56,11 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 	moved := slices.Clone(main.moved)
 	for _, path := range slices.Backward(paths) {
 		sel, values, err := p.selectInCopy(ctx, path, main, moved)
+		if err == nil {
+			var uncommitted int64
+			uncommitted, err = p.countUncommitted(ctx, path, slices.Concat(main.erased, moved))
+			values += uncommitted
+		}
 		isDamaged := false
 		if maySalvage && (err != nil || values > 0) {
 			isDamaged, err = p.needsSalvage(ctx, path, err)
@@ -125,11 +129,7 @@ func (p *Plan) selectInCopy(
 			return nil, 0, err
 		}
 	}
-	uncommitted, err := p.countUncommitted(ctx, path)
-	if err != nil {
-		return nil, 0, err
-	}
-	values += int64(len(erased)) + uncommitted
+	values += int64(len(erased))
 
 	sel.moved, err = findEqual(ctx, db, moved, erased)
 	if err != nil {
@@ -137,33 +137,6 @@ func (p *Plan) selectInCopy(
 	}
 	err = sel.addMoved(ctx, db, slices.Concat(erased, sel.moved))
 	return sel, values + int64(len(sel.moved)), err
-}
-
-// countUncommitted counts the values of the targets, whole or cut, in the torn tail and the other
-// remnants of the old copy at path. No read finds them, but a rewrite drops them.
-func (p *Plan) countUncommitted(ctx context.Context, path string) (values int64, _ error) {
-	remnants, err := repair.Remnants(ctx, nil, path)
-	if err != nil || len(remnants) == 0 {
-		return 0, err
-	}
-	isTarget := p.targetKeys()
-	for _, r := range remnants {
-		all, err := r.Transactions(ctx)
-		if err != nil {
-			return 0, err
-		}
-		for _, u := range all {
-			if u.Partial != nil {
-				u.Writes = append(u.Writes, *u.Partial)
-			}
-			for _, w := range u.Writes {
-				if len(w.Value) > 0 && isTarget[dbconn.QueuedKey{Family: w.Family, Key: w.Key}] {
-					values++
-				}
-			}
-		}
-	}
-	return values, nil
 }
 
 // isSameDatabase reports whether two results of local.DB.Source name copies of one database.

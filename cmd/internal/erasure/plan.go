@@ -205,14 +205,6 @@ func (p *Plan) openServer() (dbconn.Reader, remote.Store, error) {
 	return store, server, nil
 }
 
-func (p *Plan) targetKeys() map[dbconn.QueuedKey]bool {
-	isTarget := make(map[dbconn.QueuedKey]bool)
-	for _, t := range p.targets {
-		isTarget[t.QueuedKey] = true
-	}
-	return isTarget
-}
-
 func (p *Plan) keysByFamily() map[string][]string {
 	byFamily := make(map[string][]string)
 	for _, t := range p.targets {

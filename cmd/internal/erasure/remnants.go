@@ -1,0 +1,133 @@
+package erasure
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"kvsh/cmd/internal/changes"
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/engine"
+	"kvsh/engine/ospath"
+	"kvsh/engine/repair"
+	"kvsh/engine/table"
+)
+
+// A torn tail, a stray log and a file in quarantine/ are remnants: no read finds their writes, and
+// a rewrite of the database drops them all. So a remnant with a value to erase is a reason to
+// rewrite an old copy, and one with writes of other keys stops an encryption.
+
+// countUncommitted counts the values to erase in the remnants of the old copy at path. These are
+// the wanted values, and for forget all values of the targets. A value that is cut off cannot be
+// compared, so its key decides.
+func (p *Plan) countUncommitted(ctx context.Context, path string, wanted []storedValue) (values int64, _ error) {
+	remnants, err := repair.Remnants(ctx, nil, path)
+	if err != nil || len(remnants) == 0 {
+		return 0, err
+	}
+	isTarget := p.targetKeys()
+	sums := make(map[dbconn.QueuedKey][]changes.ValueSum)
+	for _, v := range wanted {
+		key := dbconn.QueuedKey{Family: v.family, Key: v.Key}
+		sums[key] = append(sums[key], v.Sum)
+	}
+	count := func(w *engine.Write, isCut bool) {
+		key := dbconn.QueuedKey{Family: w.Family, Key: w.Key}
+		isWanted := len(sums[key]) > 0 && (isCut || slices.Contains(sums[key], changes.SumOf(w.Value)))
+		if len(w.Value) > 0 && (isWanted || (isTarget[key] && !p.isEncryption())) {
+			values++
+		}
+	}
+
+	for _, r := range remnants {
+		all, err := r.Transactions(ctx)
+		if err != nil {
+			return 0, err
+		}
+		for _, u := range all {
+			for i := range u.Writes {
+				count(&u.Writes[i], false)
+			}
+			if u.Partial != nil {
+				count(u.Partial, true)
+			}
+		}
+	}
+	return values, nil
+}
+
+var errHasOtherWrites = errors.New("has writes that are not in the database")
+
+// checkRemnants returns an error if the erasure would remove what may be the only copy of other
+// keys' writes. Unlike forget, an encryption has not been confirmed.
+func (p *Plan) checkRemnants(ctx context.Context) error {
+	if dbpath.IsURL(p.s.Path()) {
+		return nil
+	}
+	paths := []string{p.s.Path()}
+	for _, c := range p.copies {
+		paths = append(paths, c.path)
+	}
+	refusal := func(what, remedy string, review ...string) error {
+		return &exit.Error{
+			Code: exit.Refused,
+			Err:  fmt.Errorf("that would also remove %s, which %w", what, errHasOtherWrites),
+			Hint: notice.Note("review them, "+remedy+", and repeat the write", notice.Sh(review...)),
+		}
+	}
+
+	for _, path := range paths {
+		for _, file := range quarantinedIn(path) {
+			if filepath.Ext(file) == table.Suffix {
+				return refusal(file, "delete that file", "kvsh", path, "check")
+			}
+		}
+		r, err := p.remnantOfOtherKeys(ctx, path)
+		review := []string{"kvsh", path, "log", "--uncommitted"}
+		switch {
+		case err != nil:
+			return err
+		case r == nil:
+		case r.Kind != repair.TornTail:
+			return refusal(ospath.Join(path, r.File), "delete that file", review...)
+		case path != p.s.Path():
+			// The file has commits too. In the database itself, the write has moved the tail to quarantine/.
+			return refusal("the torn tail of "+path, "move that directory to another folder", review...)
+		}
+	}
+	return nil
+}
+
+// remnantOfOtherKeys returns a remnant of the database at path that has a complete transaction with
+// writes to other keys than the targets. It returns nil if there is none.
+func (p *Plan) remnantOfOtherKeys(ctx context.Context, path string) (*repair.Remnant, error) {
+	remnants, err := repair.Remnants(ctx, nil, path)
+	if err != nil || len(remnants) == 0 {
+		return nil, err
+	}
+	isTarget := p.targetKeys()
+	isOfOtherKey := func(w engine.Write) bool {
+		return !engine.IsReserved(w.Family) && !isTarget[dbconn.QueuedKey{Family: w.Family, Key: w.Key}]
+	}
+	matters := func(u repair.Uncommitted) bool { return u.Bad == "" && slices.ContainsFunc(u.Writes, isOfOtherKey) }
+
+	for _, r := range remnants {
+		if all, err := r.Transactions(ctx); err != nil || slices.ContainsFunc(all, matters) {
+			return &r, err
+		}
+	}
+	return nil, nil
+}
+
+func (p *Plan) targetKeys() map[dbconn.QueuedKey]bool {
+	isTarget := make(map[dbconn.QueuedKey]bool)
+	for _, t := range p.targets {
+		isTarget[t.QueuedKey] = true
+	}
+	return isTarget
+}
