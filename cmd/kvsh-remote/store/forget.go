@@ -114,12 +114,18 @@ func (s *Store) deleteCurrent(ctx context.Context, family string, keys []string,
 // eraseFromLog reads the whole log, and rewrites the transactions that have a version which
 // mustErase selects. It reports whether there were any.
 func (s *Store) eraseFromLog(ctx context.Context, mustErase func(*engine.Entry) bool) (foundAny bool, err error) {
+	tombstones := make(map[string]engine.Entry)
+	return s.rewriteLog(ctx, mustErase, func(r *Record) bool { return r.removeVersions(mustErase, tombstones) })
+}
+
+// rewriteLog calls erase with each transaction of the log, and stores those for which it reports a
+// change. It records the versions that mustErase selects as erasures.
+func (s *Store) rewriteLog(ctx context.Context, mustErase func(*engine.Entry) bool, erase func(*Record) bool) (foundAny bool, err error) {
 	var rewritten []Record
 	var erasures []engine.Erasure
-	tombstones := make(map[string]engine.Entry)
 	err = s.eachRecord(ctx, func(r *Record) {
 		erasures = append(erasures, r.erasuresEndingHere(mustErase)...)
-		if r.removeVersions(mustErase, tombstones) {
+		if erase(r) {
 			rewritten = append(rewritten, *r)
 		}
 	})

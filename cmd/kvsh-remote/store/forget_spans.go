@@ -65,11 +65,7 @@ func matchSpans(spans []engine.Span) func(*engine.Entry) bool {
 // replaceWithDeletes is like eraseFromLog, for keys whose older values stay. The log leads to those
 // only through each later change of the key, so a delete takes the place of an erased value.
 func (s *Store) replaceWithDeletes(ctx context.Context, mustErase func(*engine.Entry) bool) (foundAny bool, err error) {
-	var rewritten []Record
-	var erasures []engine.Erasure
-	err = s.eachRecord(ctx, func(r *Record) {
-		erasures = append(erasures, r.erasuresEndingHere(mustErase)...)
-		hasChanged := false
+	return s.rewriteLog(ctx, mustErase, func(r *Record) (hasChanged bool) {
 		changes := slices.Clone(r.Changes)
 		for i := range changes {
 			for _, e := range []*engine.Entry{&changes[i].Old, &changes[i].New} {
@@ -81,16 +77,7 @@ func (s *Store) replaceWithDeletes(ctx context.Context, mustErase func(*engine.E
 		}
 		if hasChanged {
 			r.Changes = changes
-			rewritten = append(rewritten, *r)
 		}
+		return hasChanged
 	})
-	if err != nil || len(rewritten) == 0 {
-		return false, err
-	}
-
-	// As in eraseFromLog, the erasures are stored first.
-	if err := s.updateErasures(ctx, erasures, 0); err != nil {
-		return true, err
-	}
-	return true, s.backend.Rewrite(ctx, rewritten)
 }
