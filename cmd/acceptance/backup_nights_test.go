@@ -311,7 +311,7 @@ func TestBackupWithWhatAFailoverLostStays(t *testing.T) {
 		j.busyNights(3, 1, "--keep", "2")
 		withLostWrites := failOver()
 
-		// The revisions pass those of the lost database, and the history that shows the fork expires.
+		// The new database overtakes the lost one in revisions, and the history that shows the fork expires.
 		j.busyNights(5, 1, "--keep", "2")
 		j.run("a.kv", "compact", "--keep", "0s", "-y")
 		j.busyNights(5, 20, "--keep", "2")

@@ -43,7 +43,7 @@ func TestOutdatedMark(t *testing.T) {
 				t.Fatalf("flush %d, MARK %d: Check = %v, %v", flush, i+1, report.Faults, err)
 			}
 
-			// A single record beyond MARK looks like that of a killed writer.
+			// A single record beyond MARK looks as if its writer was killed.
 			if report.Rev < commits-1 {
 				t.Errorf("flush %d, MARK %d: Check ends at revision %d of %d", flush, i+1, report.Rev, commits)
 			}

@@ -38,7 +38,7 @@ func setIncludedNotes(man *manifest.Manifest, notes []forgetNote) {
 	man.Set(settingForgotten, text)
 }
 
-// includedNotes returns those of the sender's notes that setIncludedNotes has recorded.
+// includedNotes returns the sent notes that setIncludedNotes has recorded.
 func includedNotes(man *manifest.Manifest, sent []forgetNote) []forgetNote {
 	last, _ := strconv.ParseUint(man.Setting(settingForgotten, "0"), 16, 64)
 	return sent[:indexOfNote(sent, noteID(last))+1]
@@ -239,7 +239,7 @@ func (r *receiver) forgetInOldCopies(ctx context.Context) (firstErr error) {
 	}
 }
 
-// forgetterOfOld returns the forgetter for those of the notes that an old copy lacks. There are
+// forgetterOfOld returns the forgetter for the notes that an old copy lacks. There are
 // none for an unrelated database, which receive --replace may have moved aside.
 func (r *receiver) forgetterOfOld(path string, notes []forgetNote) (*forgetter, error) {
 	dir := vfs.At(vfs.OrOS(r.opts.FS), path)

@@ -93,7 +93,7 @@ func (r *jobRun) countWithLostWrites() int64 {
 }
 
 // countOfPredecessors returns how many snapshots come from the databases that this one has
-// replaced. --keep prunes only those of a job that rebuilds its database.
+// replaced. --keep prunes them only if the job rebuilds its database.
 func (r *jobRun) countOfPredecessors() (n int64) {
 	if r.life == nil {
 		return 0

@@ -118,7 +118,7 @@ func (p *Plan) deleteTargets(tx engine.Tx) error {
 	return nil
 }
 
-// eraseOnServer erases the values under the old names on a server, and then those of the keys.
+// eraseOnServer erases the values on a server, first under the keys' old names, then under their own.
 func (p *Plan) eraseOnServer(ctx context.Context) error {
 	store, server, err := p.openServer()
 	if err != nil {
