@@ -26,7 +26,8 @@ func TestCutOffReplica(t *testing.T) {
 	t.Chdir(t.TempDir())
 	master, replica := redistest.StartPair(t)
 	masterURL, url := "redis://"+master.Addr()+"/app", "redis://"+replica.Addr()+"/app"
-	mustRunKvsh(t, "", masterURL+"?acks=1", "set", "a", "old")
+	mustRunKvsh(t, "", masterURL, "set", "a", "old")
+	await(t, "the replication", func() bool { return replica.Ask("hget", "kvsh:{app}:head", "rev") == "1" })
 	mustRunKvsh(t, "", url, "snapshot", "save", t.TempDir())
 	cutOff(t, replica)
 	mustRunKvsh(t, "", masterURL, "set", "a", "new")
@@ -61,7 +62,8 @@ func TestCutOffReplica(t *testing.T) {
 func TestReplicaIsCutOffLater(t *testing.T) {
 	t.Parallel()
 	master, replica := redistest.StartPair(t)
-	mustRunKvsh(t, "", "redis://"+master.Addr()+"/app?acks=1", "set", "a", "1")
+	mustRunKvsh(t, "", "redis://"+master.Addr()+"/app", "set", "a", "1")
+	await(t, "the replication", func() bool { return replica.Ask("hget", "kvsh:{app}:head", "rev") == "1" })
 	db := openStore(t, "redis://"+replica.Addr()+"/app")
 	get := func() error {
 		_, err := engine.Get(t.Context(), db, "a")

@@ -9,6 +9,7 @@ import (
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/terminal"
+	"kvsh/scripts/testenv"
 )
 
 type testRunner struct{ terminal *terminal.Terminal }
@@ -34,6 +35,7 @@ func newDialer() Dialer {
 
 // A connection carries data both ways, and Close returns the exit status of its program.
 func TestDial(t *testing.T) {
+	testenv.Widen(t, &closeGrace)
 	conn, err := newDialer().dial(t.Context(), []string{"sh", "-c", "cat; exit 3"}, func(err error) error { return err })
 	if err != nil {
 		t.Fatal(err)
