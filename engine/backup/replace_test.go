@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
+	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/testenv"
 )
@@ -344,4 +346,35 @@ func TestRestoreInPlaceKeepsLateLockFile(t *testing.T) {
 	if inherited, err := os.Stat(filepath.Join(path, late)); err != nil || !os.SameFile(original, inherited) {
 		t.Errorf("the new database does not share %s with the old one: %v", late, err)
 	}
+}
+
+// A kill while Replace discards the fresh database leaves nothing that the next Replace would keep.
+func TestAbandonedReplaceLeavesNoDatabase(t *testing.T) {
+	path := filepath.Join(fixture.Dir(t), "a.kv")
+	db := localtest.Open(t, path, local.Options{})
+	fixture.Update(t, db, func(_ context.Context, tx engine.Tx) error { return tx.Set("k", nil) })
+
+	fsys := observedRemovals{vfs.OS, func(name string) {
+		if manifest.IsLost(vfs.At(vfs.OS, path+manifest.FreshSuffix)) {
+			t.Errorf("without %s, the directory looks like a database that has lost its manifest", name)
+		}
+	}}
+	errAbandoned := errors.New("abandoned")
+	_, err := backup.Replace(t.Context(), path, backup.Options{FS: fsys}, nil, func(fresh *vfs.Dir) error {
+		return cmp.Or(manifest.MakeFolders(fresh, table.Dir), vfs.WriteNew(fresh, table.FileName(1), nil), errAbandoned)
+	})
+	if !errors.Is(err, errAbandoned) {
+		t.Errorf("Replace = %v, want %v", err, errAbandoned)
+	}
+}
+
+// observedRemovals is a file system that calls after when it has removed a file.
+type observedRemovals struct {
+	vfs.FS
+	after func(name string)
+}
+
+func (f observedRemovals) Remove(name string) error {
+	defer f.after(name)
+	return f.FS.Remove(name)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"syscall"
 
 	"kvsh/engine"
@@ -103,7 +104,7 @@ func RemoveTree(fsys Tree, dir string) (err error) {
 		if entries, err = fsys.ReadDir(dir); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
-		for _, e := range entries {
+		for _, e := range withUnfinishedLast(entries) {
 			path := ospath.Join(dir, e.Name())
 			if e.IsDir() {
 				err = errors.Join(err, RemoveTree(fsys, path))
@@ -121,4 +122,15 @@ func RemoveTree(fsys Tree, dir string) (err error) {
 		}
 	}
 	return err
+}
+
+// withUnfinishedLast moves UnfinishedFile to the end of a directory's entries. If a removal were
+// killed after that file, the remaining tables would look like a database that has lost its
+// manifest. The next replacement would keep them as an old copy, in which forget cannot erase.
+func withUnfinishedLast(entries []fs.DirEntry) []fs.DirEntry {
+	i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == UnfinishedFile })
+	if i < 0 {
+		return entries
+	}
+	return slices.Concat(entries[:i], entries[i+1:], entries[i:i+1])
 }
