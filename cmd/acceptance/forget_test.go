@@ -1,8 +1,15 @@
 package acceptance
 
 import (
+	"errors"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"kvsh/engine/local"
+	"kvsh/engine/log"
+	"kvsh/engine/vfs"
 )
 
 // The answer covers only the values that forget has counted before its question.
@@ -49,4 +56,42 @@ func TestForgetAfterAChangeAtItsPrompt(t *testing.T) {
 			}
 		})
 	}
+}
+
+// forget also removes what another forget has left of an old copy since the question.
+func TestForgetBesideKilledForget(t *testing.T) {
+	t.Chdir(t.TempDir())
+	succeed(t, "t.kv", "-c", "set rent 1; snapshot save t.kvs; set pin hunter; restore -y --replace t.kvs")
+	copies, err := local.OldCopies("t.kv", local.Options{})
+	if err != nil || len(copies) != 1 {
+		t.Fatalf("OldCopies = %q, %v, want one", copies, err)
+	}
+
+	s, _, _ := testSession(t)
+	s.Settings.DB = "t.kv"
+	s.AskUser = func(string) (string, error) {
+		err := local.Forget(t.Context(), copies[0], "", []string{"pin"}, local.Options{FS: diesAtSegment{vfs.OS}})
+		if !errors.Is(err, errDied) {
+			t.Errorf("the other forget = %v, want %v", err, errDied)
+		}
+		return "y", nil
+	}
+	if err := runLine(t.Context(), s, []string{"forget", "pin"}); err != nil {
+		t.Fatal(err)
+	}
+	if files, _ := exec.Command("grep", "-rla", "hunter", ".").Output(); len(files) > 0 {
+		t.Errorf("these files still have the value:\n%s", files)
+	}
+}
+
+var errDied = errors.New("killed")
+
+// diesAtSegment is a file system on which no segment of a log can be removed.
+type diesAtSegment struct{ vfs.FS }
+
+func (f diesAtSegment) Remove(name string) error {
+	if filepath.Base(filepath.Dir(name)) == log.Dir {
+		return errDied
+	}
+	return f.FS.Remove(name)
 }

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -172,25 +173,30 @@ func removeLeftover(old, successor *vfs.Dir, o *Options) error {
 	return f.removeOld(old.Path())
 }
 
-// RemoveOldCopy removes one of the OldCopies of the database at path, and moves the user's own
-// files from it to that database. If it is interrupted, FinishForget removes the rest, provided
-// that the old copy has a manifest by which to recognize it.
-func RemoveOldCopy(ctx context.Context, old, path string, o Options) error {
-	o.FS = vfs.OrOS(o.FS)
-	oldDir, dir := vfs.At(o.FS, old), vfs.At(o.FS, path)
-	man, err := manifest.Read(oldDir)
-	if err != nil {
-		return removeLeftover(oldDir, dir, &o)
-	}
+// ReplaceForGood calls replace, and then removes the database that was at path, as a forget does.
+// That database never counts as one of the OldCopies, and FinishForget removes it after a kill,
+// provided that it has a manifest by which to recognize it.
+//
+// replace must call onBuilt with the new database, as the last step before backup.Replace exchanges
+// the two. It returns the new path of the old database, or "" if it has replaced nothing.
+func ReplaceForGood(
+	ctx context.Context, path string, o Options, replace func(onBuilt func(fresh *vfs.Dir) error) (string, error),
+) error {
+	o.FS, path = vfs.OrOS(o.FS), ospath.Clean(backup.ResolveLinks(path))
+	f := forgetter{path: path, opts: o, old: vfs.At(o.FS, path)}
+	defer f.closeDirs()
 
-	if err := manifest.MakeFolders(dir, manifest.LocksDir); err != nil {
+	oldPath, err := replace(func(fresh *vfs.Dir) error {
+		if err := cmp.Or(f.prepare(ctx), f.openDirs(fresh)); err != nil {
+			return err
+		}
+		if oldMan, err := manifest.Read(f.old); err == nil {
+			return f.markLeftover(ctx, fresh, oldMan)
+		}
+		return nil
+	})
+	if err != nil || oldPath == "" {
 		return err
 	}
-	if err := vfs.Replace(dir, leftoverFile, []byte(leftoverID(oldDir, man.Ident.Copy))); err != nil {
-		return err
-	}
-	if err := dir.SyncDir(manifest.LocksDir); err != nil {
-		return err
-	}
-	return removeLeftoverOf(ctx, path, &o)
+	return f.finish(oldPath)
 }

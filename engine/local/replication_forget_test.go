@@ -410,23 +410,47 @@ func TestFinishForget(t *testing.T) {
 	}
 }
 
-// What an interrupted RemoveOldCopy leaves is no old copy, and FinishForget removes it.
-func TestFinishRemovingOldCopy(t *testing.T) {
+// The predecessor of ReplaceForGood is never an old copy, and FinishForget removes it after a kill.
+func TestFinishReplacingForGood(t *testing.T) {
 	w := newForgetWorld(t)
 	w.set("", "token")
-	old := filepath.Join(w.dir, "source-old-20200101T000000Z.kv")
-	fixture.CopyTree(t, old, w.source)
+	checkNoOldCopy := func(when string) {
+		if paths, err := OldCopies(w.source, Options{}); err != nil || len(paths) > 0 {
+			t.Errorf("%s, OldCopies = %q, %v, want none", when, paths, err)
+		}
+	}
 
-	if err := RemoveOldCopy(t.Context(), old, w.source, Options{FS: keepsSegments{vfs.OS}}); err == nil {
-		t.Fatal("RemoveOldCopy has removed the old copy")
+	var old string
+	err := ReplaceForGood(t.Context(), w.source, Options{FS: keepsSegments{vfs.OS}}, func(onBuilt func(*vfs.Dir) error) (_ string, err error) {
+		old, err = backup.Replace(t.Context(), w.source, backup.Options{FS: vfs.OS}, nil, onBuilt)
+		w.must(err)
+		checkNoOldCopy("right after the exchange")
+		return old, nil
+	})
+	if err == nil {
+		t.Fatal("ReplaceForGood has removed the predecessor")
 	}
-	if paths, err := OldCopies(w.source, Options{}); err != nil || len(paths) > 0 {
-		t.Errorf("OldCopies = %q, %v, want none", paths, err)
-	}
+	checkNoOldCopy("after the kill")
 
 	w.must(FinishForget(t.Context(), w.source, Options{}))
 	if _, err := vfs.OS.Stat(old); err == nil {
 		t.Errorf("%s still exists", old)
+	}
+}
+
+// A read whose log a forget removes halfway reports the replacement, so that its caller can start over.
+func TestForgetDuringReadOfLog(t *testing.T) {
+	w := newForgetWorld(t)
+	w.set("", "token")
+	w.set("", "other")
+	db := openTest(t, w.source, w.options())
+	err := db.viewCore(t.Context(), func(core *txCore) error {
+		w.must(Forget(t.Context(), w.source, "", []string{"token"}, w.options()))
+		_, err := core.base.Commit(db.dir, 1)
+		return err
+	})
+	if !errors.Is(err, engine.ErrReplaced) {
+		t.Errorf("the read = %v, want ErrReplaced", err)
 	}
 }
 

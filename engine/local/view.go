@@ -2,6 +2,8 @@ package local
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 
 	"kvsh/engine"
 	"kvsh/engine/history"
@@ -41,7 +43,19 @@ func (db *DB) viewCore(ctx context.Context, fn func(*txCore) error) error {
 	}
 	defer core.db.calls.Done()
 	defer core.release()
-	return core.runCatchingFaults(fn)
+	return core.explainMissingFiles(core.runCatchingFaults(fn))
+}
+
+// explainMissingFiles returns engine.ErrReplaced for an error that may mean that a forget has removed
+// the files during the transaction. Any other error is returned as it is.
+func (c *txCore) explainMissingFiles(err error) error {
+	if err == nil || !c.db.exists.Load() || c.db.isSnapshot() {
+		return err
+	}
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, engine.ErrDamaged) || errors.Is(err, engine.ErrHistoryGone) {
+		return c.db.preferReplacedError(err)
+	}
+	return err
 }
 
 // beginCallAndPin registers a call, so that Close waits for it, and pins the newest committed state

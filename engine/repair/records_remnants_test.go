@@ -1,6 +1,7 @@
 package repair_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -38,6 +39,9 @@ func TestAppendOfLiveWriterIsNoTornTail(t *testing.T) {
 	}
 	if found, err := repair.Remnants(t.Context(), nil, dir); err != nil || len(found) != 0 {
 		t.Errorf("Remnants beside a writer = %+v, %v, want none", found, err)
+	}
+	if found, err := repair.AllRemnants(t.Context(), nil, dir, -1); !errors.Is(err, engine.ErrBusy) {
+		t.Errorf("AllRemnants beside a writer = %+v, %v, want ErrBusy", found, err)
 	}
 	unlock()
 	found, err := repair.Remnants(t.Context(), nil, dir)

@@ -53,6 +53,12 @@ func (p *Plan) eraseInDirectory(ctx context.Context) error {
 		return err
 	}
 
+	// An old copy may lack the values only because another forget has just rewritten it, and has
+	// yet to remove its predecessor.
+	if err := local.FinishForget(ctx, s.Path(), optionsFor(s, s.Path())); err != nil {
+		return err
+	}
+
 	// While prepare runs, nobody else can replace the database.
 	prepare := func() ([]engine.Span, error) {
 		w, err := commitDeletes()

@@ -57,9 +57,11 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 	for _, path := range slices.Backward(paths) {
 		sel, values, err := p.selectInCopy(ctx, path, main, moved)
 		if err == nil {
-			var uncommitted int64
+			var uncommitted map[dbconn.QueuedKey]int64
 			uncommitted, err = p.countUncommitted(ctx, path, slices.Concat(main.erased, moved))
-			values += uncommitted
+			for _, n := range uncommitted {
+				values += n
+			}
 		}
 		isDamaged := false
 		if maySalvage && (err != nil || values > 0) {

@@ -37,7 +37,7 @@ type Plan struct {
 
 	isSpared map[string]bool // the old copies that keep a current value of their own
 
-	isTrimmed bool // the history of a directory no longer has its first commit
+	isIncomplete bool // the history of a directory may lack values that it once had
 
 	// secrets are read while they still exist, in order to find them in the shell's history later.
 	secrets erasedSecrets
@@ -119,12 +119,17 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 		}
 	}
 
+	uncommitted, err := p.countUncommitted(ctx, path, nil)
+	if err != nil {
+		return err
+	}
 	count := func(value []byte) {
 		p.values++
 		p.secrets.add(value)
 	}
 	for _, t := range p.targets {
 		before := p.values
+		p.values += uncommitted[t.QueuedKey]
 		if err := cmp.Or(eachValue(ctx, db, t.QueuedKey, count), eachLosingValue(ctx, db, t.QueuedKey, count)); err != nil {
 			return err
 		}
@@ -132,11 +137,10 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 			p.keys++
 		}
 	}
-	beginning, _, err := db.Beginning(ctx)
+	p.isIncomplete, err = isHistoryIncomplete(ctx, db)
 	if err != nil {
 		return err
 	}
-	p.isTrimmed = beginning > 0
 
 	sel, err := selectValues(ctx, db, p.targets, engine.Newest)
 	if err != nil {
@@ -157,6 +161,20 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 	unfinished, _ := p.selectInCopies(ctx, []string{backup.ResolveLinks(path) + manifest.FreshSuffix}, sel, false)
 	p.copies = append(p.copies, unfinished...)
 	return nil
+}
+
+// isHistoryIncomplete reports whether the history of db has been trimmed, or has erased values.
+func isHistoryIncomplete(ctx context.Context, db *local.DB) (isIncomplete bool, _ error) {
+	beginning, _, err := db.Beginning(ctx)
+	if err != nil || beginning > 1 {
+		return true, err
+	}
+	err = db.View(ctx, func(tx engine.Tx) error {
+		erasures, err := history.Erasures(tx)
+		isIncomplete = len(erasures) > 0
+		return err
+	})
+	return isIncomplete, err
 }
 
 // countOnServer fills in the counts for a database on a server.
@@ -270,7 +288,7 @@ func (p *Plan) IsEmpty() bool {
 
 // MayConcernReplica reports whether a replica may have values of the keys that have left the
 // history of the database. It erases them only after Erase, even if the plan is empty.
-func (p *Plan) MayConcernReplica() bool { return p.isTrimmed }
+func (p *Plan) MayConcernReplica() bool { return p.isIncomplete }
 
 // String describes the values to erase, as in "1 key with 3 values".
 func (p *Plan) String() string {

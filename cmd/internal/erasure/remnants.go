@@ -1,9 +1,11 @@
 package erasure
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -20,15 +22,15 @@ import (
 
 // A torn tail, a stray log and a file in quarantine/ are remnants: no read finds their writes, and
 // a rewrite of the database drops them all. So a remnant with a value to erase is a reason to
-// rewrite an old copy, and one with writes of other keys stops an encryption.
+// rewrite a database, and one with writes of other keys stops an encryption.
 
-// countUncommitted counts the values to erase in the remnants of the old copy at path. These are
-// the wanted values, and for forget all values of the targets. A value that is cut off cannot be
-// compared, so its key decides.
-func (p *Plan) countUncommitted(ctx context.Context, path string, wanted []storedValue) (values int64, _ error) {
-	remnants, err := repair.Remnants(ctx, nil, path)
+// countUncommitted counts the values to erase in the remnants of the database at path, by key. These
+// are the wanted values, and for forget all values of the targets. A value that is cut off or
+// damaged cannot be compared, so its key decides.
+func (p *Plan) countUncommitted(ctx context.Context, path string, wanted []storedValue) (map[dbconn.QueuedKey]int64, error) {
+	remnants, err := p.remnantsOf(ctx, path)
 	if err != nil || len(remnants) == 0 {
-		return 0, err
+		return nil, err
 	}
 	isTarget := p.targetKeys()
 	sums := make(map[dbconn.QueuedKey][]changes.ValueSum)
@@ -36,22 +38,23 @@ func (p *Plan) countUncommitted(ctx context.Context, path string, wanted []store
 		key := dbconn.QueuedKey{Family: v.family, Key: v.Key}
 		sums[key] = append(sums[key], v.Sum)
 	}
-	count := func(w *engine.Write, isCut bool) {
+	values := make(map[dbconn.QueuedKey]int64)
+	count := func(w *engine.Write, isDamaged bool) {
 		key := dbconn.QueuedKey{Family: w.Family, Key: w.Key}
-		isWanted := len(sums[key]) > 0 && (isCut || slices.Contains(sums[key], changes.SumOf(w.Value)))
+		isWanted := len(sums[key]) > 0 && (isDamaged || hasText(sums[key], w.Value))
 		if len(w.Value) > 0 && (isWanted || (isTarget[key] && !p.isEncryption())) {
-			values++
+			values[key]++
 		}
 	}
 
 	for _, r := range remnants {
-		all, err := r.Transactions(ctx)
+		all, err := transactionsOf(ctx, &r)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
 		for _, u := range all {
 			for i := range u.Writes {
-				count(&u.Writes[i], false)
+				count(&u.Writes[i], u.Bad != "")
 			}
 			if u.Partial != nil {
 				count(u.Partial, true)
@@ -61,7 +64,27 @@ func (p *Plan) countUncommitted(ctx context.Context, path string, wanted []store
 	return values, nil
 }
 
-var errHasOtherWrites = errors.New("has writes that are not in the database")
+// hasText reports whether sums has the sum of a value that is the same text; see secret.IsSameText.
+func hasText(sums []changes.ValueSum, value []byte) bool {
+	newline := []byte("\n")
+	text := bytes.TrimSuffix(value, newline)
+	return slices.Contains(sums, changes.SumOf(text)) || slices.Contains(sums, changes.SumOf(slices.Concat(text, newline)))
+}
+
+func (p *Plan) remnantsOf(ctx context.Context, path string) ([]repair.Remnant, error) {
+	return repair.AllRemnants(ctx, nil, path, p.s.Settings.EngineWait())
+}
+
+// transactionsOf decodes a remnant. It is empty if another erasure has dropped it meanwhile.
+func transactionsOf(ctx context.Context, r *repair.Remnant) ([]repair.Uncommitted, error) {
+	all, err := r.Transactions(ctx)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return all, err
+}
+
+var errHasOtherWrites = errors.New("may have writes that are not in the database")
 
 // checkRemnants returns an error if the erasure would remove what may be the only copy of other
 // keys' writes. Unlike forget, an encryption has not been confirmed.
@@ -95,8 +118,10 @@ func (p *Plan) checkRemnants(ctx context.Context) error {
 		case r == nil:
 		case r.Kind != repair.TornTail:
 			return refusal(ospath.Join(path, r.File), "delete that file", review...)
-		case path != p.s.Path():
-			// The file has commits too. In the database itself, the write has moved the tail to quarantine/.
+		case path == p.s.Path():
+			return refusal("the torn tail of "+path, "delete them from quarantine/ after the next write", review...)
+		default:
+			// The file has commits too.
 			return refusal("the torn tail of "+path, "move that directory to another folder", review...)
 		}
 	}
@@ -104,9 +129,9 @@ func (p *Plan) checkRemnants(ctx context.Context) error {
 }
 
 // remnantOfOtherKeys returns a remnant of the database at path that has a complete transaction with
-// writes to other keys than the targets. It returns nil if there is none.
+// an import, or with writes to other keys than the targets. It returns nil if there is none.
 func (p *Plan) remnantOfOtherKeys(ctx context.Context, path string) (*repair.Remnant, error) {
-	remnants, err := repair.Remnants(ctx, nil, path)
+	remnants, err := p.remnantsOf(ctx, path)
 	if err != nil || len(remnants) == 0 {
 		return nil, err
 	}
@@ -114,10 +139,12 @@ func (p *Plan) remnantOfOtherKeys(ctx context.Context, path string) (*repair.Rem
 	isOfOtherKey := func(w engine.Write) bool {
 		return !engine.IsReserved(w.Family) && !isTarget[dbconn.QueuedKey{Family: w.Family, Key: w.Key}]
 	}
-	matters := func(u repair.Uncommitted) bool { return u.Bad == "" && slices.ContainsFunc(u.Writes, isOfOtherKey) }
+	matters := func(u repair.Uncommitted) bool {
+		return u.Bad == "" && (u.Imported > 0 || slices.ContainsFunc(u.Writes, isOfOtherKey))
+	}
 
 	for _, r := range remnants {
-		if all, err := r.Transactions(ctx); err != nil || slices.ContainsFunc(all, matters) {
+		if all, err := transactionsOf(ctx, &r); err != nil || slices.ContainsFunc(all, matters) {
 			return &r, err
 		}
 	}

@@ -59,18 +59,19 @@ func (p *Plan) salvageCopies(ctx context.Context) error {
 // salvage replaces an old copy with what is readable in it. After a kill, the next forget
 // deals with the damaged files.
 func (p *Plan) salvage(ctx context.Context, path string) error {
-	options := repair.Options{Wait: p.s.Settings.EngineWait()}
-	for {
-		plan, err := repair.InPlace(ctx, nil, path, options)
+	return local.ReplaceForGood(ctx, path, optionsFor(p.s, path), func(onBuilt func(*vfs.Dir) error) (string, error) {
+		options := repair.Options{Wait: p.s.Settings.EngineWait(), OnBuilt: onBuilt}
+		for {
+			plan, err := repair.InPlace(ctx, nil, path, options)
+			if err == nil {
+				return plan.Kept, nil
+			}
 
-		// The loss changes again if another forget has salvaged the copy meanwhile.
-		if errors.As(err, new(*repair.LossError)) && plan.LossN != options.AcceptLoss {
+			// The loss changes again if another forget has salvaged the copy meanwhile.
+			if !errors.As(err, new(*repair.LossError)) || plan.LossN == options.AcceptLoss {
+				return "", err
+			}
 			options.AcceptLoss = plan.LossN
-			continue
 		}
-		if err != nil || plan.Kept == "" {
-			return err
-		}
-		return local.RemoveOldCopy(ctx, plan.Kept, path, optionsFor(p.s, path))
-	}
+	})
 }
