@@ -16,6 +16,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/internal/fixture"
+	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
@@ -452,6 +453,47 @@ func TestForgetDuringReadOfLog(t *testing.T) {
 	if !errors.Is(err, engine.ErrReplaced) {
 		t.Errorf("the read = %v, want ErrReplaced", err)
 	}
+}
+
+// Open goes on with the new database if a forget removes the one that it has begun to read.
+func TestForgetDuringOpen(t *testing.T) {
+	w := newForgetWorld(t)
+	w.set("", "token")
+	kept := w.set("", "other")
+	o := w.options()
+	o.FS = &removedAtOpen{FS: vfs.OS, path: w.source, replace: func() {
+		w.must(Forget(t.Context(), w.source, "", []string{"token"}, w.options()))
+	}}
+	if value, err := engine.Get(t.Context(), openTest(t, w.source, o), "other"); err != nil || string(value) != kept.value {
+		t.Errorf("Get = %q, %v, want %q", value, err, kept.value)
+	}
+}
+
+// removedAtOpen is a file system that calls replace when the first manifest is opened. Like a held
+// directory that has been removed, it then has no files to open until path is looked up again.
+type removedAtOpen struct {
+	vfs.FS
+	path      string
+	replace   func()
+	isRemoved bool
+}
+
+func (f *removedAtOpen) Open(name string) (vfs.File, error) {
+	if f.replace != nil && filepath.Base(name) == manifest.File {
+		f.replace()
+		f.replace, f.isRemoved = nil, true
+	}
+	if f.isRemoved {
+		return nil, os.ErrNotExist
+	}
+	return f.FS.Open(name)
+}
+
+func (f *removedAtOpen) Stat(name string) (os.FileInfo, error) {
+	if filepath.Clean(name) == f.path {
+		f.isRemoved = false
+	}
+	return f.FS.Stat(name)
 }
 
 // keepsSegments is a file system on which no segment of a log can be removed.
