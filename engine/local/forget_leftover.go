@@ -174,8 +174,8 @@ func removeLeftover(old, successor *vfs.Dir, o *Options) error {
 }
 
 // ReplaceForGood calls replace, and then removes the database that was at path, as a forget does.
-// That database never counts as one of the OldCopies, and FinishForget removes it after a kill,
-// provided that it has a manifest by which to recognize it.
+// If that database has a manifest by which to recognize it, it never counts as one of the OldCopies,
+// and FinishForget removes it after a kill.
 //
 // replace must call onBuilt with the new database, as the last step before backup.Replace exchanges
 // the two. It returns the new path of the old database, or "" if it has replaced nothing.
@@ -198,5 +198,9 @@ func ReplaceForGood(
 	if err != nil || oldPath == "" {
 		return err
 	}
-	return f.finish(oldPath)
+	// A directory without values may have to stay, as for the user's files in it.
+	if err := f.finish(oldPath); err != nil && hasDataFiles(vfs.At(o.FS, oldPath)) {
+		return err
+	}
+	return nil
 }

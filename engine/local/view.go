@@ -46,8 +46,8 @@ func (db *DB) viewCore(ctx context.Context, fn func(*txCore) error) error {
 	return core.explainMissingFiles(core.runCatchingFaults(fn))
 }
 
-// explainMissingFiles returns engine.ErrReplaced for an error that may mean that a forget has removed
-// the files during the transaction. Any other error is returned as it is.
+// explainMissingFiles returns engine.ErrReplaced if err may stem from missing files and the database
+// has been replaced, because a forget removes the old files at once. Otherwise it returns err.
 func (c *txCore) explainMissingFiles(err error) error {
 	if err == nil || !c.db.exists.Load() || c.db.isSnapshot() {
 		return err

@@ -57,11 +57,9 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 	for _, path := range slices.Backward(paths) {
 		sel, values, err := p.selectInCopy(ctx, path, main, moved)
 		if err == nil {
-			var uncommitted map[dbconn.QueuedKey]int64
-			uncommitted, err = p.countUncommitted(ctx, path, slices.Concat(main.erased, moved))
-			for _, n := range uncommitted {
-				values += n
-			}
+			var uncommitted int64
+			uncommitted, err = p.countUncommittedInCopy(ctx, path, slices.Concat(main.erased, moved))
+			values += uncommitted
 		}
 		isDamaged := false
 		if maySalvage && (err != nil || values > 0) {

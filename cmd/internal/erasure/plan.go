@@ -37,7 +37,7 @@ type Plan struct {
 
 	isSpared map[string]bool // the old copies that keep a current value of their own
 
-	isIncomplete bool // the history of a directory may lack values that it once had
+	mayConcernReplica bool
 
 	// secrets are read while they still exist, in order to find them in the shell's history later.
 	secrets erasedSecrets
@@ -119,7 +119,11 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 		}
 	}
 
-	uncommitted, err := p.countUncommitted(ctx, path, nil)
+	remnants, err := p.remnantsOf(ctx, path)
+	if err != nil {
+		return err
+	}
+	uncommitted, err := p.countUncommitted(ctx, remnants, nil)
 	if err != nil {
 		return err
 	}
@@ -137,10 +141,13 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 			p.keys++
 		}
 	}
-	p.isIncomplete, err = isHistoryIncomplete(ctx, db)
+	beginning, _, err := db.Beginning(ctx)
 	if err != nil {
 		return err
 	}
+	// After a repair or a restore, even a complete history may lack values that a replica has. That
+	// is too unlikely to justify dropping the remnants.
+	p.mayConcernReplica = beginning > 1 || len(remnants) == 0
 
 	sel, err := selectValues(ctx, db, p.targets, engine.Newest)
 	if err != nil {
@@ -161,20 +168,6 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 	unfinished, _ := p.selectInCopies(ctx, []string{backup.ResolveLinks(path) + manifest.FreshSuffix}, sel, false)
 	p.copies = append(p.copies, unfinished...)
 	return nil
-}
-
-// isHistoryIncomplete reports whether the history of db has been trimmed, or has erased values.
-func isHistoryIncomplete(ctx context.Context, db *local.DB) (isIncomplete bool, _ error) {
-	beginning, _, err := db.Beginning(ctx)
-	if err != nil || beginning > 1 {
-		return true, err
-	}
-	err = db.View(ctx, func(tx engine.Tx) error {
-		erasures, err := history.Erasures(tx)
-		isIncomplete = len(erasures) > 0
-		return err
-	})
-	return isIncomplete, err
 }
 
 // countOnServer fills in the counts for a database on a server.
@@ -288,7 +281,7 @@ func (p *Plan) IsEmpty() bool {
 
 // MayConcernReplica reports whether a replica may have values of the keys that have left the
 // history of the database. It erases them only after Erase, even if the plan is empty.
-func (p *Plan) MayConcernReplica() bool { return p.isIncomplete }
+func (p *Plan) MayConcernReplica() bool { return p.mayConcernReplica }
 
 // String describes the values to erase, as in "1 key with 3 values".
 func (p *Plan) String() string {

@@ -15,22 +15,56 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
+	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/repair"
 	"kvsh/engine/table"
+	"kvsh/engine/vfs"
 )
 
 // A torn tail, a stray log and a file in quarantine/ are remnants: no read finds their writes, and
 // a rewrite of the database drops them all. So a remnant with a value to erase is a reason to
 // rewrite a database, and one with writes of other keys stops an encryption.
 
-// countUncommitted counts the values to erase in the remnants of the database at path, by key. These
-// are the wanted values, and for forget all values of the targets. A value that is cut off or
-// damaged cannot be compared, so its key decides.
-func (p *Plan) countUncommitted(ctx context.Context, path string, wanted []storedValue) (map[dbconn.QueuedKey]int64, error) {
-	remnants, err := p.remnantsOf(ctx, path)
+// remnantsOf returns the remnants of the database at path. It leaves out the user's own files, which
+// a rewrite keeps.
+func (p *Plan) remnantsOf(ctx context.Context, path string) (remnants []repair.Remnant, err error) {
+	if p.s.Settings.DryRun {
+		remnants, err = repair.Remnants(ctx, nil, path) // A dry run waits for no writer.
+	} else {
+		remnants, err = repair.AllRemnants(ctx, nil, path, p.s.Settings.EngineWait())
+	}
 	if err != nil || len(remnants) == 0 {
 		return nil, err
+	}
+
+	files, err := manifest.UserFiles(vfs.At(vfs.OS, path))
+	isUserFile := make(map[string]bool)
+	for _, f := range files {
+		isUserFile[filepath.ToSlash(f.Path)] = true
+	}
+	return slices.DeleteFunc(remnants, func(r repair.Remnant) bool { return isUserFile[r.File] }), err
+}
+
+// countUncommittedInCopy is the total of countUncommitted for the old copy at path.
+func (p *Plan) countUncommittedInCopy(ctx context.Context, path string, wanted []storedValue) (total int64, _ error) {
+	remnants, err := p.remnantsOf(ctx, path)
+	if err != nil {
+		return 0, err
+	}
+	byKey, err := p.countUncommitted(ctx, remnants, wanted)
+	for _, n := range byKey {
+		total += n
+	}
+	return total, err
+}
+
+// countUncommitted counts the values to erase in some remnants, by key. These are the wanted values,
+// and for forget all values of the targets. A value that is cut off or damaged cannot be compared,
+// so its key decides.
+func (p *Plan) countUncommitted(ctx context.Context, remnants []repair.Remnant, wanted []storedValue) (map[dbconn.QueuedKey]int64, error) {
+	if len(remnants) == 0 {
+		return nil, nil
 	}
 	isTarget := p.targetKeys()
 	sums := make(map[dbconn.QueuedKey][]changes.ValueSum)
@@ -69,10 +103,6 @@ func hasText(sums []changes.ValueSum, value []byte) bool {
 	newline := []byte("\n")
 	text := bytes.TrimSuffix(value, newline)
 	return slices.Contains(sums, changes.SumOf(text)) || slices.Contains(sums, changes.SumOf(slices.Concat(text, newline)))
-}
-
-func (p *Plan) remnantsOf(ctx context.Context, path string) ([]repair.Remnant, error) {
-	return repair.AllRemnants(ctx, nil, path, p.s.Settings.EngineWait())
 }
 
 // transactionsOf decodes a remnant. It is empty if another erasure has dropped it meanwhile.
