@@ -198,9 +198,5 @@ func ReplaceForGood(
 	if err != nil || oldPath == "" {
 		return err
 	}
-	// A directory without values may have to stay, as for the user's files in it.
-	if err := f.finish(oldPath); err != nil && hasDataFiles(vfs.At(o.FS, oldPath)) {
-		return err
-	}
-	return nil
+	return f.finish(oldPath)
 }

@@ -146,8 +146,9 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 		return err
 	}
 	// After a repair or a restore, even a complete history may lack values that a replica has. That
-	// is too unlikely to justify dropping the remnants.
-	p.mayConcernReplica = beginning > 1 || len(remnants) == 0
+	// is too unlikely to justify dropping remnants or quarantined tables.
+	dropsNothing := len(remnants) == 0 && quarantinedTableIn(path) == ""
+	p.mayConcernReplica = beginning > 1 || dropsNothing
 
 	sel, err := selectValues(ctx, db, p.targets, engine.Newest)
 	if err != nil {

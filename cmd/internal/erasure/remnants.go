@@ -135,10 +135,8 @@ func (p *Plan) checkRemnants(ctx context.Context) error {
 	}
 
 	for _, path := range paths {
-		for _, file := range quarantinedIn(path) {
-			if filepath.Ext(file) == table.Suffix {
-				return refusal(file, "delete that file", "kvsh", path, "check")
-			}
+		if file := quarantinedTableIn(path); file != "" {
+			return refusal(file, "delete that file", "kvsh", path, "check")
 		}
 		r, err := p.remnantOfOtherKeys(ctx, path)
 		review := []string{"kvsh", path, "log", "--uncommitted"}
@@ -156,6 +154,16 @@ func (p *Plan) checkRemnants(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// quarantinedTableIn returns the path of a table in the quarantine of the database at path, or "".
+func quarantinedTableIn(path string) string {
+	for _, file := range quarantinedIn(path) {
+		if filepath.Ext(file) == table.Suffix {
+			return file
+		}
+	}
+	return ""
 }
 
 // remnantOfOtherKeys returns a remnant of the database at path that has a complete transaction with
