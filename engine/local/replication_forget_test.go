@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -440,18 +441,29 @@ func TestFinishReplacingForGood(t *testing.T) {
 }
 
 // A read whose log a forget removes halfway reports the replacement, so that its caller can start over.
+// Where a directory cannot be held, its path leads to the new log, which has the same commit.
 func TestForgetDuringReadOfLog(t *testing.T) {
 	w := newForgetWorld(t)
 	w.set("", "token")
 	w.set("", "other")
-	db := openTest(t, w.source, w.options())
-	err := db.viewCore(t.Context(), func(core *txCore) error {
-		w.must(Forget(t.Context(), w.source, "", []string{"token"}, w.options()))
-		_, err := core.base.Commit(db.dir, 1)
-		return err
-	})
-	if !errors.Is(err, engine.ErrReplaced) {
-		t.Errorf("the read = %v, want ErrReplaced", err)
+	readFirstCommit := func(meanwhile func()) (c engine.Commit, err error) {
+		db := openTest(t, w.source, w.options())
+		err = db.viewCore(t.Context(), func(core *txCore) (err error) {
+			meanwhile()
+			c, err = core.base.Commit(db.dir, 1)
+			return err
+		})
+		return c, err
+	}
+
+	want, err := readFirstCommit(func() {})
+	w.must(err)
+	got, err := readFirstCommit(func() { w.must(Forget(t.Context(), w.source, "", []string{"token"}, w.options())) })
+	if errors.Is(err, engine.ErrReplaced) {
+		return
+	}
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("the read = %+v, %v, want ErrReplaced or %+v", got, err, want)
 	}
 }
 
