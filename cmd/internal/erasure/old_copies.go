@@ -58,7 +58,7 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 		sel, values, err := p.selectInCopy(ctx, path, main, moved)
 		if err == nil {
 			var uncommitted int64
-			uncommitted, err = p.countUncommittedInCopy(ctx, path, slices.Concat(main.erased, moved))
+			uncommitted, err = p.countUncommittedInCopy(ctx, path, main, slices.Concat(main.erased, moved))
 			values += uncommitted
 		}
 		isDamaged := false

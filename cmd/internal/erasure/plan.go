@@ -119,11 +119,16 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 		}
 	}
 
+	sel, err := selectValues(ctx, db, p.targets, engine.Newest)
+	if err != nil {
+		return err
+	}
 	remnants, err := p.remnantsOf(ctx, path)
 	if err != nil {
 		return err
 	}
-	uncommitted, err := p.countUncommitted(ctx, remnants, nil)
+	tables := quarantinedTables(path)
+	uncommitted, err := p.countUncommitted(ctx, remnants, tables, sel, nil)
 	if err != nil {
 		return err
 	}
@@ -147,13 +152,9 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 	}
 	// After a repair or a restore, even a complete history may lack values that a replica has. That
 	// is too unlikely to justify dropping remnants or quarantined tables.
-	dropsNothing := len(remnants) == 0 && quarantinedTableIn(path) == ""
+	dropsNothing := len(remnants) == 0 && len(tables) == 0
 	p.mayConcernReplica = beginning > 1 || dropsNothing
 
-	sel, err := selectValues(ctx, db, p.targets, engine.Newest)
-	if err != nil {
-		return err
-	}
 	p.moved = sel.moved
 	paths, err := local.OldCopies(path, local.Options{})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -47,23 +48,25 @@ func (p *Plan) remnantsOf(ctx context.Context, path string) (remnants []repair.R
 }
 
 // countUncommittedInCopy is the total of countUncommitted for the old copy at path.
-func (p *Plan) countUncommittedInCopy(ctx context.Context, path string, wanted []storedValue) (total int64, _ error) {
+func (p *Plan) countUncommittedInCopy(ctx context.Context, path string, main *selection, wanted []storedValue) (total int64, _ error) {
 	remnants, err := p.remnantsOf(ctx, path)
 	if err != nil {
 		return 0, err
 	}
-	byKey, err := p.countUncommitted(ctx, remnants, wanted)
+	byKey, err := p.countUncommitted(ctx, remnants, quarantinedTables(path), main, wanted)
 	for _, n := range byKey {
 		total += n
 	}
 	return total, err
 }
 
-// countUncommitted counts the values to erase in some remnants, by key. These are the wanted values,
-// and for forget all values of the targets. A value that is cut off or damaged cannot be compared,
-// so its key decides.
-func (p *Plan) countUncommitted(ctx context.Context, remnants []repair.Remnant, wanted []storedValue) (map[dbconn.QueuedKey]int64, error) {
-	if len(remnants) == 0 {
+// countUncommitted counts the values to erase in some remnants and quarantined tables, by key. These
+// are the wanted values, and for forget all values of the targets. A value that is cut off or damaged
+// cannot be compared, so its key decides. main is the selection in the database.
+func (p *Plan) countUncommitted(
+	ctx context.Context, remnants []repair.Remnant, tables []string, main *selection, wanted []storedValue,
+) (map[dbconn.QueuedKey]int64, error) {
+	if len(remnants) == 0 && len(tables) == 0 {
 		return nil, nil
 	}
 	isTarget := p.targetKeys()
@@ -95,7 +98,43 @@ func (p *Plan) countUncommitted(ctx context.Context, remnants []repair.Remnant, 
 			}
 		}
 	}
+
+	keys := maps.Clone(isTarget)
+	for key := range sums {
+		keys[key] = true
+	}
+	for _, file := range tables {
+		err := eachValueInTable(ctx, file, keys, func(key dbconn.QueuedKey, value []byte) {
+			// Unlike a remnant, a table has committed writes too, and so perhaps the value that stays.
+			if kept, ok := main.kept[key]; !ok || changes.SumOf(value) != kept {
+				count(&engine.Write{Family: key.Family, Key: key.Key, Value: value}, false)
+			}
+		})
+		// Another erasure may have dropped the table meanwhile. Only the intact parts of one are searched.
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, engine.ErrDamaged) {
+			return nil, err
+		}
+	}
 	return values, nil
+}
+
+// eachValueInTable calls f with the value of each version that some keys have in a table file.
+func eachValueInTable(ctx context.Context, file string, keys map[dbconn.QueuedKey]bool, f func(dbconn.QueuedKey, []byte)) error {
+	t, err := table.Open(vfs.OS, file, file, table.Assigned{})
+	if err != nil {
+		return err
+	}
+	defer t.Release()
+
+	for key := range keys {
+		ikey := table.AppendKey(nil, key.Family, key.Key)
+		versions := t.Iter(table.Query{Lo: ikey, Hi: slices.Concat(ikey, []byte{0})})
+		err = errors.Join(err, table.Each(ctx, versions, func(v *table.Version) error {
+			f(key, v.Value)
+			return nil
+		}))
+	}
+	return err
 }
 
 // hasText reports whether sums has the sum of a value that is the same text; see secret.IsSameText.
@@ -135,8 +174,8 @@ func (p *Plan) checkRemnants(ctx context.Context) error {
 	}
 
 	for _, path := range paths {
-		if file := quarantinedTableIn(path); file != "" {
-			return refusal(file, "delete that file", "kvsh", path, "check")
+		if tables := quarantinedTables(path); len(tables) > 0 {
+			return refusal(tables[0], "delete that file", "kvsh", path, "check")
 		}
 		r, err := p.remnantOfOtherKeys(ctx, path)
 		review := []string{"kvsh", path, "log", "--uncommitted"}
@@ -156,14 +195,16 @@ func (p *Plan) checkRemnants(ctx context.Context) error {
 	return nil
 }
 
-// quarantinedTableIn returns the path of a table in the quarantine of the database at path, or "".
-func quarantinedTableIn(path string) string {
-	for _, file := range quarantinedIn(path) {
-		if filepath.Ext(file) == table.Suffix {
-			return file
+// quarantinedTables returns the paths of the tables in the quarantine of the database at path.
+func quarantinedTables(path string) (files []string) {
+	dir := vfs.At(vfs.OS, path)
+	entries, _ := dir.ReadDir(manifest.QuarantineDir) // remnantsOf reports any error.
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) == table.Suffix && !manifest.IsUserFile(dir, manifest.QuarantineDir, e) {
+			files = append(files, ospath.Join(path, manifest.QuarantineDir, e.Name()))
 		}
 	}
-	return ""
+	return files
 }
 
 // remnantOfOtherKeys returns a remnant of the database at path that has a complete transaction with
