@@ -58,8 +58,11 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 		sel, values, err := p.selectInCopy(ctx, path, main, moved)
 		if err == nil {
 			var uncommitted int64
-			uncommitted, err = p.countUncommittedInCopy(ctx, path, main, slices.Concat(main.erased, moved))
+			uncommitted, err = p.countUncommittedInCopy(ctx, path, slices.Concat(main.erased, moved))
 			values += uncommitted
+		}
+		if err == nil && values == 0 {
+			_, values = p.countInTables(ctx, quarantinedTables(path), main, slices.Concat(main.erased, moved))
 		}
 		isDamaged := false
 		if maySalvage && (err != nil || values > 0) {

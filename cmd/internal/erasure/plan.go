@@ -119,16 +119,11 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 		}
 	}
 
-	sel, err := selectValues(ctx, db, p.targets, engine.Newest)
-	if err != nil {
-		return err
-	}
 	remnants, err := p.remnantsOf(ctx, path)
 	if err != nil {
 		return err
 	}
-	tables := quarantinedTables(path)
-	uncommitted, err := p.countUncommitted(ctx, remnants, tables, sel, nil)
+	uncommitted, err := p.countUncommitted(ctx, remnants, nil)
 	if err != nil {
 		return err
 	}
@@ -152,9 +147,18 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 	}
 	// After a repair or a restore, even a complete history may lack values that a replica has. That
 	// is too unlikely to justify dropping remnants or quarantined tables.
+	tables := quarantinedTables(path)
 	dropsNothing := len(remnants) == 0 && len(tables) == 0
 	p.mayConcernReplica = beginning > 1 || dropsNothing
 
+	sel, err := selectValues(ctx, db, p.targets, engine.Newest)
+	if err != nil {
+		return err
+	}
+	if p.values <= int64(len(sel.kept)) {
+		keys, values := p.countInTables(ctx, tables, sel, nil)
+		p.keys, p.values = max(p.keys, keys), p.values+values
+	}
 	p.moved = sel.moved
 	paths, err := local.OldCopies(path, local.Options{})
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path/filepath"
 	"slices"
 
@@ -25,7 +24,8 @@ import (
 
 // A torn tail, a stray log and a file in quarantine/ are remnants: no read finds their writes, and
 // a rewrite of the database drops them all. So a remnant with a value to erase is a reason to
-// rewrite a database, and one with writes of other keys stops an encryption.
+// rewrite a database, and one with writes of other keys stops an encryption. Package repair decodes
+// those that are logs, and a quarantined table is read here.
 
 // remnantsOf returns the remnants of the database at path. It leaves out the user's own files, which
 // a rewrite keeps.
@@ -48,38 +48,28 @@ func (p *Plan) remnantsOf(ctx context.Context, path string) (remnants []repair.R
 }
 
 // countUncommittedInCopy is the total of countUncommitted for the old copy at path.
-func (p *Plan) countUncommittedInCopy(ctx context.Context, path string, main *selection, wanted []storedValue) (total int64, _ error) {
+func (p *Plan) countUncommittedInCopy(ctx context.Context, path string, wanted []storedValue) (total int64, _ error) {
 	remnants, err := p.remnantsOf(ctx, path)
 	if err != nil {
 		return 0, err
 	}
-	byKey, err := p.countUncommitted(ctx, remnants, quarantinedTables(path), main, wanted)
+	byKey, err := p.countUncommitted(ctx, remnants, wanted)
 	for _, n := range byKey {
 		total += n
 	}
 	return total, err
 }
 
-// countUncommitted counts the values to erase in some remnants and quarantined tables, by key. These
-// are the wanted values, and for forget all values of the targets. A value that is cut off or damaged
-// cannot be compared, so its key decides. main is the selection in the database.
-func (p *Plan) countUncommitted(
-	ctx context.Context, remnants []repair.Remnant, tables []string, main *selection, wanted []storedValue,
-) (map[dbconn.QueuedKey]int64, error) {
-	if len(remnants) == 0 && len(tables) == 0 {
+// countUncommitted counts the values that filterFor selects in some remnants, by key.
+func (p *Plan) countUncommitted(ctx context.Context, remnants []repair.Remnant, wanted []storedValue) (map[dbconn.QueuedKey]int64, error) {
+	if len(remnants) == 0 {
 		return nil, nil
 	}
-	isTarget := p.targetKeys()
-	sums := make(map[dbconn.QueuedKey][]changes.ValueSum)
-	for _, v := range wanted {
-		key := dbconn.QueuedKey{Family: v.family, Key: v.Key}
-		sums[key] = append(sums[key], v.Sum)
-	}
+	filter := p.filterFor(wanted)
 	values := make(map[dbconn.QueuedKey]int64)
 	count := func(w *engine.Write, isDamaged bool) {
 		key := dbconn.QueuedKey{Family: w.Family, Key: w.Key}
-		isWanted := len(sums[key]) > 0 && (isDamaged || hasText(sums[key], w.Value))
-		if len(w.Value) > 0 && (isWanted || (isTarget[key] && !p.isEncryption())) {
+		if filter.selects(key, w.Value, isDamaged) {
 			values[key]++
 		}
 	}
@@ -98,43 +88,59 @@ func (p *Plan) countUncommitted(
 			}
 		}
 	}
-
-	keys := maps.Clone(isTarget)
-	for key := range sums {
-		keys[key] = true
-	}
-	for _, file := range tables {
-		err := eachValueInTable(ctx, file, keys, func(key dbconn.QueuedKey, value []byte) {
-			// Unlike a remnant, a table has committed writes too, and so perhaps the value that stays.
-			if kept, ok := main.kept[key]; !ok || changes.SumOf(value) != kept {
-				count(&engine.Write{Family: key.Family, Key: key.Key, Value: value}, false)
-			}
-		})
-		// Another erasure may have dropped the table meanwhile. Only the intact parts of one are searched.
-		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, engine.ErrDamaged) {
-			return nil, err
-		}
-	}
 	return values, nil
 }
 
-// eachValueInTable calls f with the value of each version that some keys have in a table file.
-func eachValueInTable(ctx context.Context, file string, keys map[dbconn.QueuedKey]bool, f func(dbconn.QueuedKey, []byte)) error {
-	t, err := table.Open(vfs.OS, file, file, table.Assigned{})
-	if err != nil {
-		return err
+// countInTables counts the values that filterFor selects in the readable parts of quarantined tables,
+// except those that main keeps. Such tables also repeat committed writes, so ask only about a database
+// in which no other value was found.
+func (p *Plan) countInTables(ctx context.Context, files []string, main *selection, wanted []storedValue) (keys, values int64) {
+	hasValue := make(map[dbconn.QueuedKey]bool)
+	for _, file := range files {
+		t, err := table.Open(vfs.OS, file, file, table.Assigned{})
+		if err != nil {
+			continue
+		}
+		filter := p.filterFor(wanted)
+		for key := range filter {
+			ikey := table.AppendKey(nil, key.Family, key.Key)
+			_ = table.Each(ctx, t.Iter(table.Query{Lo: ikey, Hi: slices.Concat(ikey, []byte{0})}), func(v *table.Version) error {
+				kept, hasKept := main.kept[key]
+				if filter.selects(key, v.Value, false) && (!hasKept || changes.SumOf(v.Value) != kept) {
+					hasValue[key] = true
+					values++
+				}
+				return nil
+			})
+		}
+		t.Release()
 	}
-	defer t.Release()
+	return int64(len(hasValue)), values
+}
 
-	for key := range keys {
-		ikey := table.AppendKey(nil, key.Family, key.Key)
-		versions := t.Iter(table.Query{Lo: ikey, Hi: slices.Concat(ikey, []byte{0})})
-		err = errors.Join(err, table.Each(ctx, versions, func(v *table.Version) error {
-			f(key, v.Value)
-			return nil
-		}))
+// A valueFilter has the sums of the values to erase, by key. A key without sums loses all its values.
+type valueFilter map[dbconn.QueuedKey][]changes.ValueSum
+
+// filterFor selects the wanted values, and for forget all values of the targets.
+func (p *Plan) filterFor(wanted []storedValue) valueFilter {
+	filter := make(valueFilter)
+	for _, v := range wanted {
+		key := dbconn.QueuedKey{Family: v.family, Key: v.Key}
+		filter[key] = append(filter[key], v.Sum)
 	}
-	return err
+	if !p.isEncryption() {
+		for _, t := range p.targets {
+			filter[t.QueuedKey] = nil
+		}
+	}
+	return filter
+}
+
+// selects reports whether to erase a value. One that is cut off or damaged cannot be compared, so its
+// key decides.
+func (f valueFilter) selects(key dbconn.QueuedKey, value []byte, isDamaged bool) bool {
+	sums, ok := f[key]
+	return ok && len(value) > 0 && (sums == nil || isDamaged || hasText(sums, value))
 }
 
 // hasText reports whether sums has the sum of a value that is the same text; see secret.IsSameText.
