@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 60
     # .ci/run installs packages only as root, and expects the Redis and etcd of Debian 12.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init --privileged # tests leave orphans to be reaped, and mount file systems
     steps:
       - uses: actions/checkout@v6

@@ -18,7 +18,7 @@ jobs:
         arguments: ["10s", "mutants:all"]
     # The setup is the same as for the Linux job in ci.yml, which explains it.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v6

@@ -23,12 +23,12 @@ import (
 
 // The limits were measured with this version of Go, on this platform.
 const (
-	limitsGo       = "go1.26"
+	limitsGo       = "go1.27"
 	limitsPlatform = "linux/amd64"
 )
 
 // Raise a limit only with a reason in the commit message.
-var limits = cost{initBytes: 161_000, initAllocations: 1160, codeKiB: 9330}
+var limits = cost{initBytes: 177_000, initAllocations: 1370, codeKiB: 9510}
 
 // A cost is what a program pays at every start.
 type cost struct {
