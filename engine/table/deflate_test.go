@@ -106,3 +106,30 @@ func TestDecodersAgree(t *testing.T) {
 		}
 	})
 }
+
+// Text without repetitions shrinks to nearly the bits that its alphabet needs, in a run and in a section.
+func TestRandomTextShrinks(t *testing.T) {
+	r := search.Rand(t)
+	for alphabet, percent := range map[string]int{
+		"0123456789":       46,
+		"0123456789abcdef": 54,
+		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/": 77,
+	} {
+		text := make([]byte, 2*sectionChunkSize)
+		for i := range text {
+			text[i] = alphabet[r.IntN(len(alphabet))]
+		}
+
+		const runSize = 32 << 10
+		if run := new(runEncoder).encode(text[:runSize], true); len(run.data)*100 > runSize*percent {
+			t.Errorf("a run of %q has %d of %d bytes, want at most %d%%", alphabet, len(run.data), runSize, percent)
+		}
+		tab := openBytes(t, writeWithSections(t, r, nil, text))
+		if size := int(tab.Info.sections[LogSection].size); size*100 > len(text)*percent {
+			t.Errorf("a section of %q has %d of %d bytes, want at most %d%%", alphabet, size, len(text), percent)
+		}
+		if got, err := io.ReadAll(tab.OpenSection(t.Context(), LogSection)); err != nil || !bytes.Equal(got, text) {
+			t.Errorf("a section of %q has changed: %v", alphabet, err)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"compress/flate"
 	"context"
 	"errors"
 	"fmt"
@@ -84,10 +85,6 @@ func TestSnapshotOnAnyProcessors(t *testing.T) {
 	for len(content) < 3*sectionChunkSize {
 		content = fmt.Appendf(content, "record %d\n", r.IntN(1000))
 	}
-	var inOneCall bytes.Buffer
-	deflate := newDeflater(&inOneCall)
-	deflate.Write(content)
-	deflate.Close()
 
 	var first []byte
 	for _, processors := range []int{1, 2, 32} {
@@ -100,8 +97,13 @@ func TestSnapshotOnAnyProcessors(t *testing.T) {
 			t.Fatalf("%d processors write other bytes than one", processors)
 		}
 		tab := openBytes(t, data)
-		if sections := data[tab.SectionOffset(LogSection):tab.topOff]; !bytes.Equal(sections, bytes.Repeat(inOneCall.Bytes(), 2)) {
-			t.Errorf("%d processors: the sections differ from their content compressed in one call", processors)
+		section := data[tab.SectionOffset(VersionsSection):tab.topOff]
+		if !bytes.Equal(data[tab.SectionOffset(LogSection):tab.SectionOffset(VersionsSection)], section) {
+			t.Errorf("%d processors: the bytes of a section depend on the pieces in which it is written", processors)
+		}
+		stream := bytes.NewReader(section)
+		if got, err := io.ReadAll(flate.NewReader(stream)); err != nil || stream.Len() > 0 || !bytes.Equal(got, content) {
+			t.Errorf("%d processors: a section is not one DEFLATE stream of its content: %v", processors, err)
 		}
 		var visited []Version
 		err := tab.VerifyAll(WithVisitor(t.Context(), func(v *Version) {
