@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -122,4 +123,13 @@ func isVisibleBetween(before []byte, r rune, after []byte) bool {
 		next, _ = utf8.DecodeRune(after)
 	}
 	return words.IsPlain(string([]rune{previous, r, next}))
+}
+
+// JSONProblem returns the text of a syntax error of encoding/json, but does not quote an invalid
+// escape, which may be several characters of a secret.
+func JSONProblem(err error) string {
+	if strings.HasPrefix(err.Error(), "invalid escape sequence") {
+		return "invalid escape sequence in string"
+	}
+	return err.Error()
 }

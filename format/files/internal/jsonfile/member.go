@@ -104,7 +104,7 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 			at = max(int(bad.Offset)-1, 0)
 		}
 
-		e := m.In.ErrorAt(at, "bad JSON: "+err.Error())
+		e := m.In.ErrorAt(at, "bad JSON: "+format.JSONProblem(err))
 		if m.whyStrict != "" && isCommentOrTrailingComma(object, at) {
 			e.Reason += "; " + m.whyStrict
 		}
@@ -197,7 +197,7 @@ func (m *jsonReader) unquote(quoted []byte) ([]byte, error) {
 	}
 	var text string
 	if err := json.Unmarshal(quoted, &text); err != nil {
-		return nil, m.In.ErrorAt(0, "bad JSON: "+err.Error())
+		return nil, m.In.ErrorAt(0, "bad JSON: "+format.JSONProblem(err))
 	}
 
 	// Package json silently replaces an unpaired surrogate with U+FFFD, which would change the

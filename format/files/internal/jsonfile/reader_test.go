@@ -116,3 +116,12 @@ func TestRepeatedNameInLargeObject(t *testing.T) {
 		filetest.CheckImport(t, files.ImportOptions{Format: files.JSONL, Key: "id"}, file, `error: two fields are named "`+name+`"`)
 	}
 }
+
+func TestBadEscapeShowsNoValue(t *testing.T) {
+	for _, value := range []string{`\uncle`, `\ud83d\uncle`} {
+		_, err := filetest.Imported(t, strings.NewReader(`{"key":"pw","value":"`+value+`"}`+"\n"), files.ImportOptions{Format: files.JSONL})
+		if err == nil || !strings.Contains(err.Error(), "invalid escape sequence") || strings.Contains(err.Error(), "ncle") {
+			t.Errorf("import of %s = %v, want an error without the text", value, err)
+		}
+	}
+}
