@@ -3,10 +3,14 @@ package backups
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"kvsh/engine"
+	"kvsh/engine/backup"
 	"kvsh/engine/table"
 )
 
@@ -30,6 +34,32 @@ func TestReservedGzipFlags(t *testing.T) {
 		}
 		if !HoldsSnapshot(path) {
 			t.Errorf("flag %#x: HoldsSnapshot() = false", flag)
+		}
+	}
+}
+
+// A flipped bit that garbles the first bytes is damage too. Only an intact archive is something else.
+func TestFlippedBitInGzipIsDamage(t *testing.T) {
+	unpack := func(file []byte) error { return new(decoder).unpack(io.Discard, bytes.NewReader(file)) }
+	pack := func(content string) []byte {
+		var packed bytes.Buffer
+		z := gzip.NewWriter(&packed)
+		z.Write([]byte(content))
+		z.Close()
+		return packed.Bytes()
+	}
+	const text, headerSize = "the rest of a snapshot, and the rest of the rest", 10
+	if err := unpack(pack(text)); !errors.Is(err, backup.ErrNoSnapshot) {
+		t.Errorf("another archive: %v, want ErrNoSnapshot", err)
+	}
+
+	good := pack(table.Magic + text)
+	for bit := 8 * headerSize; bit < 8*len(good); bit++ {
+		file := bytes.Clone(good)
+		file[bit/8] ^= 1 << (bit % 8)
+		// A flipped bit of padding has no effect.
+		if err := unpack(file); err != nil && !errors.Is(err, engine.ErrDamaged) {
+			t.Errorf("bit %d: %v, want ErrDamaged", bit, err)
 		}
 	}
 }
