@@ -101,6 +101,9 @@ func TestSnapshotOnAnyProcessors(t *testing.T) {
 		if !bytes.Equal(data[tab.SectionOffset(LogSection):tab.SectionOffset(VersionsSection)], section) {
 			t.Errorf("%d processors: the bytes of a section depend on the pieces in which it is written", processors)
 		}
+		if len(section) > len(content)/3 {
+			t.Errorf("%d processors: a section of repetitive text has %d of %d bytes", processors, len(section), len(content))
+		}
 		stream := bytes.NewReader(section)
 		if got, err := io.ReadAll(flate.NewReader(stream)); err != nil || stream.Len() > 0 || !bytes.Equal(got, content) {
 			t.Errorf("%d processors: a section is not one DEFLATE stream of its content: %v", processors, err)
