@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
-	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -125,11 +124,5 @@ func isVisibleBetween(before []byte, r rune, after []byte) bool {
 	return words.IsPlain(string([]rune{previous, r, next}))
 }
 
-// JSONProblem returns the text of a syntax error of encoding/json, but does not quote an invalid
-// escape, which may be several characters of a secret.
-func JSONProblem(err error) string {
-	if strings.HasPrefix(err.Error(), "invalid escape sequence") {
-		return "invalid escape sequence in string"
-	}
-	return err.Error()
-}
+// JSONProblem returns the text of a syntax error of encoding/json; see words.JSONProblem.
+func JSONProblem(err error) string { return words.JSONProblem(err) }

@@ -338,3 +338,10 @@ func TestScriptReadError(t *testing.T) {
 type failing struct{ err error }
 
 func (f *failing) Read([]byte) (int, error) { return 0, f.err }
+
+func TestBadEscapeInJSONIsNotQuoted(t *testing.T) {
+	_, err := Split(nil, `set pw {"p":"ab\uncle9"}`, ScriptGrammar)
+	if err == nil || !strings.Contains(err.Error(), "invalid escape sequence") || strings.Contains(err.Error(), "ncle") {
+		t.Errorf("Split() = %v, want an error without the text", err)
+	}
+}
