@@ -49,8 +49,10 @@ func TestFlippedBitInGzipIsDamage(t *testing.T) {
 		return packed.Bytes()
 	}
 	const text, headerSize = "the rest of a snapshot, and the rest of the rest", 10
-	if err := unpack(pack(text)); !errors.Is(err, backup.ErrNoSnapshot) {
-		t.Errorf("another archive: %v, want ErrNoSnapshot", err)
+	for _, padding := range []int{0, 512} {
+		if err := unpack(append(pack(text), make([]byte, padding)...)); !errors.Is(err, backup.ErrNoSnapshot) {
+			t.Errorf("another archive with %d bytes of padding: %v, want ErrNoSnapshot", padding, err)
+		}
 	}
 
 	good := pack(table.Magic + text)
