@@ -30,7 +30,8 @@ func TestLawErasure(t *testing.T) {
 	search.Rounds(t, 12, func(t *testing.T, r *rand.Rand) {
 		w := &erasureWorld{
 			t: t, r: r, db: db(filepath.Join(testenv.MemoryDir(t), "test.kv")),
-			lastKey: map[string]familyKey{}, isForked: map[string]bool{}, took: 50 * time.Millisecond,
+			lastKey: map[string]familyKey{}, isForked: map[string]bool{}, sparedKey: map[string]familyKey{},
+			took: 50 * time.Millisecond,
 		}
 		defer func() {
 			if t.Failed() {
@@ -63,6 +64,10 @@ type erasureWorld struct {
 	// back to an earlier key, which owns it as much as the later one does.
 	lastKey  map[string]familyKey
 	isForked map[string]bool
+
+	// sparedKey has the earlier key under which an encryption has spared a renamed value in an old
+	// copy. That encryption erases the trace of the rename, so the value may stay under this key.
+	sparedKey map[string]familyKey
 }
 
 type familyKey struct{ family, key string }
@@ -189,6 +194,12 @@ func (w *erasureWorld) erase() {
 		return isErased[value] && value != kept && !isSpared && w.lastKey[value] == k && !w.isForked[value]
 	})
 
+	for _, v := range spared {
+		if w.lastKey[v.value] != k {
+			w.sparedKey[v.value] = k
+		}
+	}
+
 	after := w.current()
 	if !isForget {
 		if got := w.db.must(w.t, "", "--cf", k.family, "get", k.key); got != plain {
@@ -265,7 +276,8 @@ func (w *erasureWorld) checkKept(before []storedVersion, mayGo func(storedVersio
 // checkGone fails if a history or a file has a value for which mustGo reports true.
 func (w *erasureWorld) checkGone(mustGo func(value string) bool) {
 	for _, v := range w.versions() {
-		if mustGo(v.value) {
+		isSpared := v.path != string(w.db) && w.sparedKey[v.value] == v.familyKey
+		if mustGo(v.value) && !isSpared {
 			w.t.Fatalf("the history still has %+v", v)
 		}
 	}
@@ -273,7 +285,11 @@ func (w *erasureWorld) checkGone(mustGo func(value string) bool) {
 		if !mustGo(value) {
 			continue
 		}
-		if file := fileWith(w.t, filepath.Dir(string(w.db)), value); file != "" {
+		dir := filepath.Dir(string(w.db))
+		if _, isSpared := w.sparedKey[value]; isSpared {
+			dir = string(w.db)
+		}
+		if file := fileWith(w.t, dir, value); file != "" {
 			w.t.Fatalf("%s still has %q", file, value)
 		}
 	}
