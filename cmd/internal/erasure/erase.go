@@ -42,7 +42,12 @@ func (p *Plan) eraseInDirectory(ctx context.Context) error {
 	// The deletes are committed once, and values that others write after them stay.
 	commitDeletes := sync.OnceValues(func() (dbconn.WriteResult, error) { return s.DB.Update(ctx, p.deleteTargets) })
 	if len(p.copies) > 0 {
-		if err := p.beginRewrite(ctx, commitDeletes); err != nil {
+		// No old copy is changed if the database refuses a rewrite, as a mount point does.
+		err := p.beginRewrite(ctx, s.Path(), func() error {
+			_, err := commitDeletes()
+			return err
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -79,16 +84,12 @@ func (p *Plan) eraseInDirectory(ctx context.Context) error {
 	return local.ForgetSpans(ctx, s.Path(), prepare, optionsFor(s, s.Path()))
 }
 
-// beginRewrite takes the first steps of a rewrite, up to its commit, and then abandons it. So no
-// old copy is changed if the database refuses these steps, as a mount point does. They
-// also turn a database at NAME.new into an old copy.
-func (p *Plan) beginRewrite(ctx context.Context, commit func() (dbconn.WriteResult, error)) error {
+// beginRewrite takes the first steps of a rewrite of the database at path, up to its commit, and
+// then abandons it. These steps turn a database at NAME.new into an old copy.
+func (p *Plan) beginRewrite(ctx context.Context, path string, commit func() error) error {
 	errAbandoned := errors.New("the rewrite was abandoned")
-	prepare := func() ([]engine.Span, error) {
-		_, err := commit()
-		return nil, cmp.Or(err, errAbandoned)
-	}
-	err := local.ForgetSpans(ctx, p.s.Path(), prepare, optionsFor(p.s, p.s.Path()))
+	prepare := func() ([]engine.Span, error) { return nil, cmp.Or(commit(), errAbandoned) }
+	err := local.ForgetSpans(ctx, path, prepare, optionsFor(p.s, path))
 	if errors.Is(err, errAbandoned) {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/manifest"
 	"kvsh/format"
 )
 
@@ -49,10 +51,7 @@ func (c oldCopy) String() string {
 // selectInCopies returns the old copies at some paths that have values to erase, oldest first. main
 // is the selection in the database itself. Unless maySalvage is set, damage is an error.
 func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selection, maySalvage bool) (copies []oldCopy, _ error) {
-	// Compare without the extension, so that NAME-old-TIME-2.kv sorts after NAME-old-TIME.kv.
-	stem := func(path string) string { return strings.TrimSuffix(path, filepath.Ext(path)) }
-	paths = slices.SortedFunc(slices.Values(paths), func(a, b string) int { return cmp.Compare(stem(a), stem(b)) })
-
+	paths = slices.SortedFunc(slices.Values(paths), compareAges)
 	moved := slices.Clone(main.moved)
 	for _, path := range slices.Backward(paths) {
 		sel, values, err := p.selectInCopy(ctx, path, main, moved)
@@ -79,6 +78,25 @@ func (p *Plan) selectInCopies(ctx context.Context, paths []string, main *selecti
 		}
 	}
 	return copies, nil
+}
+
+// compareAges orders the paths of a database's old copies, oldest first. A copy that has been set
+// aside from another one comes just before it:
+//
+//	NAME-old-TIME-old-LATER.kv, NAME-old-TIME.kv, NAME-old-TIME-2.kv, NAME-old-TIME-10.kv
+func compareAges(a, b string) int {
+	split := func(path string) []string {
+		return strings.Split(strings.TrimSuffix(path, filepath.Ext(path)), "-old-")
+	}
+	as, bs := split(a), split(b)
+	for i := range min(len(as), len(bs)) {
+		timeA, numberA, _ := strings.Cut(as[i], "-")
+		timeB, numberB, _ := strings.Cut(bs[i], "-")
+		if order := cmp.Or(cmp.Compare(timeA, timeB), len(numberA)-len(numberB), cmp.Compare(numberA, numberB)); order != 0 {
+			return order
+		}
+	}
+	return len(bs) - len(as)
 }
 
 // selectInCopy returns what to erase in the old copy at path, and the number of these values. main
@@ -174,7 +192,15 @@ func findEqual(ctx context.Context, db *local.DB, wanted, known []storedValue) (
 // eraseInCopies erases the values in the old copies of the database. An old copy shares the lock
 // that a rewrite of the database holds, so this cannot be a step of that rewrite.
 func (p *Plan) eraseInCopies(ctx context.Context) error {
-	// The rewrite of a copy may give an old name to a directory that an earlier kill has left.
+	// A killed rewrite may have left a clone beside a copy. It must get an old name while the other
+	// copies still show the renames of the keys. The real rewrite reports any error.
+	for _, c := range p.copies {
+		if _, err := os.Lstat(c.path + manifest.FreshSuffix); err == nil {
+			_ = p.beginRewrite(ctx, c.path, func() error { return nil })
+		}
+	}
+
+	// A rewrite that is killed meanwhile may leave another one.
 	var done []string
 	for {
 		paths, err := local.OldCopies(p.s.Path(), local.Options{})
