@@ -28,8 +28,11 @@ var protectingFlags = []string{"--dry-run", "--readonly"}
 // The seed decides where the flag stands, how the child spells the database, whether the child runs
 // a script or a transaction, and how many programs lie between parent and child.
 func TestLawProtectedDatabaseNeverChanges(t *testing.T) {
-	template, db := readable(t)
-	invoke(t, "", db, "-c", "config fsync never; set b 8; undo")
+	// The template must be on the file system of the trials. After a move to another one, whoever first
+	// takes the write lock, as try does, recovers the log.
+	original, _ := readable(t)
+	template := enterCopy(t, original)
+	invoke(t, "", filepath.Join(template, "t.kv"), "-c", "config fsync never; set b 8; undo")
 	writeOrFail(t, filepath.Join(template, "program"), `echo 5; exec "$@"`)
 	writeOrFail(t, filepath.Join(template, "input.tsv"), "key\tvalue\na\t9\n")
 	invoke(t, "", filepath.Join(template, "other.kv"), "-c", "set a 1; config fsync never")
