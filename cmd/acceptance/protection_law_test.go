@@ -28,8 +28,8 @@ var protectingFlags = []string{"--dry-run", "--readonly"}
 // The seed decides where the flag stands, how the child spells the database, whether the child runs
 // a script or a transaction, and how many programs lie between parent and child.
 func TestLawProtectedDatabaseNeverChanges(t *testing.T) {
-	// The template must be on the file system of the trials. After a move to another one, whoever first
-	// takes the write lock, as try does, recovers the log.
+	// Keep the template on the same file system as its copies. Otherwise try would recover the log
+	// when it takes the write lock, and that rewrites MARK.
 	original, _ := readable(t)
 	template := enterCopy(t, original)
 	invoke(t, "", filepath.Join(template, "t.kv"), "-c", "config fsync never; set b 8; undo")

@@ -192,15 +192,15 @@ func findEqual(ctx context.Context, db *local.DB, wanted, known []storedValue) (
 // eraseInCopies erases the values in the old copies of the database. An old copy shares the lock
 // that a rewrite of the database holds, so this cannot be a step of that rewrite.
 func (p *Plan) eraseInCopies(ctx context.Context) error {
-	// A killed rewrite may have left a clone beside a copy. It must get an old name while the other
-	// copies still show the renames of the keys. The real rewrite reports any error.
+	// A killed rewrite may have left a clone beside a copy. Turn it into an old copy first, because
+	// erasing the others also erases the evidence of renames. The real rewrite reports any error.
 	for _, c := range p.copies {
 		if _, err := os.Lstat(c.path + manifest.FreshSuffix); err == nil {
 			_ = p.beginRewrite(ctx, c.path, func() error { return nil })
 		}
 	}
 
-	// A rewrite that is killed meanwhile may leave another one.
+	// List the copies again after each round, in case a rewrite has found another clone.
 	var done []string
 	for {
 		paths, err := local.OldCopies(p.s.Path(), local.Options{})
