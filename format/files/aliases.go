@@ -54,6 +54,7 @@ type ExportOptions = codec.ExportOptions
 //	Others      []*InputError // other problems, which the first suggestion also solves or which block every suggestion
 //
 //	Error() string
+//	Is(error) bool // matches charset.ErrWrongName if a suggestion asks for an encoding
 //	Unwrap() error // returns Err, so that callers can tell a failing disk from bad data
 type InputError = codec.InputError
 

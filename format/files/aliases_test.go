@@ -25,7 +25,7 @@ func TestCommentsListMembers(t *testing.T) {
 	}
 	positions := token.NewFileSet()
 	var sources []*ast.File
-	for _, name := range []string{"aliases.go", "formats.go", "import.go", "import_options.go"} {
+	for _, name := range []string{"aliases.go", "formats.go", "import.go", "import_options.go", "notation.go"} {
 		source, err := parser.ParseFile(positions, name, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)

@@ -1,41 +1,77 @@
 package files_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	"kvsh/format/charset"
 	"kvsh/format/files"
+	"kvsh/format/files/internal/codec"
 	"kvsh/format/files/internal/filetest"
 )
 
-func TestStrayByteInUTF8(t *testing.T) {
-	filler := strings.Repeat("# plain text\n", 20_000)
-	for _, c := range []struct {
-		name, key, file string
-		isUTF8          bool
-	}{
-		{"t.csv", "id", "id,name\n1,José\n2,Nestl\xe9\n", true},
-		{"t.csv", "id", "id,name\r1,José\r2,Nestl\xe9\r", true},
-		{"t.csv", "", "id,name,city\n1,José,a\n2,Nestl\xe9,b\n", true}, // the key is the first problem
-		{"t.csv", "", "key,value\n1,Nestl\xe9\n2,José\n", true},
-		{"t.jsonl", "id", "{\"id\":\"José\"}\n{\"id\":\"Nestl\xe9\"}\n", true},
-		{"t.json", "id", "[{\"id\":\"José\"},{\"id\":\"Nestl\xe9\"}]", true},
-		{"t.yaml", "", "a: José\nb: Nestl\xe9\n", true},
-		{"t.toml", "", "a = 'José'\nb = 'Nestl\xe9'\n", true},
-		{"t.ini", "", "[s]\nb = Nestl\xe9\n" + filler + "a = José\n", true},
+// textFiles has a file in each text format whose last record is k=W, unless W is replaced.
+var textFiles = map[string]string{
+	"t.csv":        "key,value\nk,W\n",
+	"t.tsv":        "key\tvalue\nk\tW\n",
+	"t.jsonl":      `{"key":"k","value":"W"}` + "\n",
+	"t.json":       `[{"key":"k","value":"W"}]`,
+	"t.yaml":       "k: W\n",
+	"t.toml":       "k = 'W'\n",
+	"t.ini":        "k = W\n",
+	"t.properties": "k=W\n",
+	"t.env":        "k=W\n",
+	"quoted.env":   "k='W'\n",
+	"t.kvsh":       "set k W\n",
+}
 
-		{"t.csv", "id", "id,name\n1,Ada\n2,Nestl\xe9\n", false},
-		{"t.csv", "id", "id,name\n1,José\n2,Nestl\xe9\n3,Zo\xeb\n", false},
-		{"t.json", "id", "[{\"id\":\"José\"},{\"id\":\"Nestl\xe9\"},{\"id\":\"Zo\xeb\"}]", false},
-	} {
-		_, err := filetest.Imported(t, strings.NewReader(c.file), files.ImportOptions{Name: c.name, Key: c.key})
-		if err == nil {
-			t.Fatalf("import of %.80q = nil, want an error", c.file)
+// No format guesses an encoding, or suggests a command that could garble the text.
+func TestOtherEncodingMustBeNamed(t *testing.T) {
+	for name, text := range textFiles {
+		file := strings.Replace(text, "W", "\xa3\xf3d\x9f", 1)
+		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Name: name})
+		if !errors.Is(err, charset.ErrWrongName) || filetest.Ways(err) != "--encoding NAME" {
+			t.Errorf("import of %s = %v with %q, want only --encoding NAME", name, err, filetest.Ways(err))
 		}
-		ways := filetest.Ways(err)
-		asksForCorrection := strings.Count(err.Error(), "correct this line") == 1
-		if strings.Contains(ways, "windows-1252") == c.isUTF8 || asksForCorrection != c.isUTF8 {
-			t.Errorf("import of %.80q = %v with %q, want mostly UTF-8: %v", c.file, err, ways, c.isUTF8)
+		filetest.CheckImport(t, files.ImportOptions{Name: name, Encoding: "windows-1250"}, file, "k=Łódź")
+	}
+}
+
+func TestMarksAreNoData(t *testing.T) {
+	for name, text := range textFiles {
+		for _, file := range []string{codec.ByteOrderMark + text, text + "\x1a", "\xff\xfe" + filetest.Wide(text+"\x1a")} {
+			filetest.CheckImport(t, files.ImportOptions{Name: name}, file, "k=W")
+		}
+	}
+}
+
+func TestCommentsNeedNoEncoding(t *testing.T) {
+	for _, name := range []string{"t.env", "t.properties", "t.kvsh"} {
+		filetest.CheckImport(t, files.ImportOptions{Name: name}, "# Gr\xf6\xdfe\n"+textFiles[name], "k=W")
+	}
+}
+
+// Releases up to 1.2.0 exported binary keys without base64 if they came late.
+func TestOldExportWithBinaryKey(t *testing.T) {
+	for _, header := range []string{"key,value,expires\n", codec.ByteOrderMark + "'key,value,expires\n"} {
+		file := header + numberedRows("k%d,Zürich,\n", 300) + "\xe9,v,\n"
+		records, _ := filetest.ImportSaying(t, file, files.ImportOptions{Encoding: charset.Bytes})
+		if got := filetest.Show(records[299:]); got != "k299=Zürich \xe9=v" {
+			t.Errorf("last records below %q = %q", header, got)
+		}
+	}
+}
+
+func TestListWithRepeatIsSuggested(t *testing.T) {
+	for _, test := range []struct{ name, file, want string }{
+		{"blocked.txt", "192.0.2.7\n192.0.2.8\n192.0.2.7\n", "--format lines"},
+		{"mails.csv", "email\nada@example.org\nbob@example.org\nada@example.org\n", "--key email"},
+		{"sales.csv", "item,price,day\ntea,4,mon\njam,5,tue\ntea,4,mon\n", "--number"},
+	} {
+		_, err := filetest.Imported(t, strings.NewReader(test.file), files.ImportOptions{Name: test.name})
+		if first, _, _ := strings.Cut(filetest.Ways(err), " | "); first != test.want {
+			t.Errorf("first suggestion for %s = %q, want %q", test.name, first, test.want)
 		}
 	}
 }

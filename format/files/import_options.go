@@ -2,12 +2,14 @@ package files
 
 import (
 	"errors"
+	"fmt"
 	"iter"
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
+	"kvsh/format"
+	"kvsh/format/charset"
 	"kvsh/format/files/internal/codec"
 	"kvsh/format/files/internal/tables"
 )
@@ -32,10 +34,17 @@ import (
 //	Separator string // the single byte between fields
 //	Quotes    string // double, backslash, both or none
 //	Header    string // line number of the header, or "no"; every later line is a record
-//	Encoding  string // for any text format: utf-16le, windows-1252 and so on, or bytes for no decoding
+//	Encoding  string // for any text format; see package charset
 //	Ragged    bool   // a row may have more fields than the header
 //
-// These are the dialect of a table. Options that are left empty are detected.
+// These are the dialect of a table. Options that are left empty are detected, except for Encoding.
+//
+//	Decimal   string // the decimal mark of amounts, "." or ","
+//	Dates     string // the order within dates, "mdy" or "dmy"
+//	Notations *notation.Columns
+//
+// Decimal and Dates convert the columns that fit them. If NeedsSurvey reports that one is set, call
+// Survey, which sets Notations.
 //
 //	SkipUnsupported, SkipStreams bool
 //
@@ -58,8 +67,8 @@ import (
 //	IsLive bool
 //
 // IsLive is set if the input may pause for any time, and the caller wants each record as soon as
-// its line has arrived. It takes effect only if Format is JSONL, and the input is uncompressed
-// UTF-8. Any other input is read ahead, because the guesses about it must not depend on timing.
+// its line has arrived. It takes effect only if Format is JSONL, and the input is neither
+// compressed nor UTF-16. Any other input is read ahead, because the guesses about it must not depend on timing.
 //
 //	KeepsNull      bool   // in JSONMap, null is the text null instead of an empty value
 //	FallbackFamily string // see Importer.ImpliedFamily
@@ -68,10 +77,10 @@ type ImportOptions codec.Options
 // SelectsFields reports whether Key, Value or Number is set.
 func (o *ImportOptions) SelectsFields() bool { return (*codec.Options)(o).SelectsFields() }
 
-// CheckTable validates the options for tables and text encodings, and normalizes Separator.
+// CheckTable validates the options for tables, notations and text encodings, and normalizes
+// Separator.
 func (o *ImportOptions) CheckTable() error {
 	o.Separator = separatorNamed(o.Separator)
-	_, isKnownEncoding := encodings[o.Encoding]
 
 	switch {
 	case o.Number && o.Key != "":
@@ -82,9 +91,12 @@ func (o *ImportOptions) CheckTable() error {
 		return errors.New("--quotes must be double, backslash, both or none")
 	case o.Header != "" && !isValidHeader(o.Header):
 		return errors.New("--header must be a line number, or no")
-	case o.Encoding != "" && !isKnownEncoding:
-		names := strings.Join(slices.Sorted(maps.Keys(encodings)), ", ")
-		return errors.New("--encoding must be one of " + names + "; iconv converts others")
+	case o.Decimal != "" && o.Decimal != "." && o.Decimal != ",":
+		return errors.New("--decimal must be the decimal mark: . for 1,200.50 or , for 1.200,50")
+	case o.Dates != "" && o.Dates != "mdy" && o.Dates != "dmy":
+		return errors.New("--dates must be mdy for 3/15/2026 or dmy for 15.03.2026; both read 2026/3/15 too")
+	case o.Encoding != "" && !charset.IsKnown(o.Encoding):
+		return fmt.Errorf("--encoding %s: %w", format.QuoteStart([]byte(o.Encoding)), charset.ErrWrongName)
 	}
 	return nil
 }
@@ -126,8 +138,6 @@ func (o ImportOptions) with(flags []string) ImportOptions {
 			o.Separator = separatorNamed(value)
 		case "--quotes":
 			o.Quotes = value
-		case "--encoding":
-			o.Encoding = value
 		case "--ragged":
 			o.Ragged = true
 		case "--skip-streams":

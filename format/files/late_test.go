@@ -1,7 +1,6 @@
 package files_test
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,8 +9,6 @@ import (
 	"kvsh/format/files/internal/codec"
 	"kvsh/format/files/internal/filetest"
 	"kvsh/format/files/internal/tables"
-
-	"kvsh/scripts/testenv"
 )
 
 // numberedRows returns n rows from a format with one %d.
@@ -52,35 +49,6 @@ func TestLateQuotingIsAGuess(t *testing.T) {
 			isGuess := strings.Contains(said, "which is a guess (see --quotes)")
 			if got != test.want || isGuess != test.isGuess {
 				t.Errorf("%q, %d rows after %q = %q, %s; want %q, a guess: %v", test.late, between, test.early, got, said, test.want, test.isGuess)
-			}
-		}
-	}
-}
-
-// The first suggestion for a late row that is not UTF-8 garbles neither that row nor the others.
-func TestFirstEncodingSuggestion(t *testing.T) {
-	for i, test := range []struct{ name, key, header, row, last, wantKey string }{
-		{"old export", "", "key,value,expires\n", "k%d,Bern,\n", "\xe9,v,\n", "\xe9"},
-		{"old sheet", "", codec.ByteOrderMark + "'key,value,expires\n", "'k%d,Bern,\n", "'\xe9,v,\n", "\xe9"},
-		{"old table", "id", "id,city\n", "k%d,Zürich\n", "\xe9,v\n", "\xe9"},
-		{"old table with early text", "id", "id,Straße\n", "k%d,Bern\n", "\xe9,v\n", "\xe9"},
-		{"old table with text beside the key", "id", "id,city\n", "k%d,Bern\n", "\xe9,Zürich\n", "\xe9"},
-		{"listing", "", "key,value\n", "k%d,Bern\n", "\xe9\x01,v\n", "\xe9\x01"},
-		{"export saved by Excel", "", "key,value,expires\r\n", "k%d,Bern,\r\n", "\xe9,v,\r\n", "é"},
-		{"Latin-1 table", "id", "id,city\n", "k%d,Bern\n", "\xe9,v\n", "é"},
-	} {
-		for _, rows := range testenv.SampleFor(t, []int{tables.SampleRows, codec.ReadSize / 8}, i) {
-			file := test.header + numberedRows(test.row, rows) + test.last
-			o := files.ImportOptions{Key: test.key}
-			_, err := filetest.Imported(t, strings.NewReader(file), o)
-			refusal, ok := errors.AsType[*files.InputError](err)
-			if !ok || len(refusal.Suggestions) == 0 {
-				t.Fatalf("%s: import = %v, want a refusal with suggestions", test.name, err)
-			}
-			flags := refusal.Suggestions[0].Flags
-			records, _ := filetest.ImportSaying(t, file, files.WithFlags(o, flags))
-			if got := string(records[rows].Key); got != test.wantKey {
-				t.Errorf("%s of %d rows with %q: last key = %q, want %q", test.name, rows, flags, got, test.wantKey)
 			}
 		}
 	}

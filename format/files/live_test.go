@@ -111,7 +111,7 @@ func TestPausesChangeNoRecord(t *testing.T) {
 			`{"host":"db","port":5432}` + "\n", `{"host":"db"}` + "\n\n" + `{"host":"web"}` + "\n",
 			"[\n" + strings.ReplaceAll(lines, "}\n", "},\n") + "\n12345\n]\n", "SQLite format 3\x00\n",
 		}
-		options := []files.ImportOptions{{}, {Key: "key"}, {Number: true}, {Encoding: "windows-1252"}}[r.IntN(4)]
+		options := []files.ImportOptions{{}, {Key: "key"}, {Number: true}, {Encoding: "cp437"}}[r.IntN(4)]
 		options.Format = files.JSONL
 
 		for _, input := range inputs {

@@ -73,9 +73,6 @@ func (m *Importer) testSuggestions(refusal *InputError) {
 	}
 	sample, isWhole := m.recording.sample()
 	t := trials{options: m.givenOptions, givenKey: m.Key, sample: sample, isWhole: isWhole, isLive: m.job.In.IsLive}
-	if t.isStrayByte(refusal) {
-		blameStrayByte(refusal)
-	}
 
 	solutions := t.solve(nil, refusal.Suggestions, maxSuggestions)
 	headerMayBeOnlyRecord := t.obstacle == errNoRecords && m.Header == ""
@@ -100,6 +97,9 @@ func (m *Importer) testSuggestions(refusal *InputError) {
 		refusal.Others = solutions[0].problems
 	} else if t.obstacle != nil {
 		refusal.Others = []*InputError{t.obstacle}
+		if len(suggestions) == 0 {
+			refusal.Suggestions = t.obstacle.Suggestions
+		}
 	}
 	isRedundant := func(other *InputError) bool { return codec.IsSameProblem(refusal, other) }
 	refusal.Others = slices.DeleteFunc(refusal.Others, isRedundant)

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // A Position is a place in a script.
@@ -81,12 +83,17 @@ type Script struct {
 	next       int             // the index in commands of the command that Next returns next
 	pendingErr error           // the error in the current source, which Next returns once
 	readErr    error           // set once the input has ended (io.EOF) or cannot be read further
+	notUTF8    error           // see RequireUTF8
 }
 
 // NewScript returns the script that r holds. Messages refer to it by name.
 func NewScript(name string, r io.Reader) *Script {
 	return &Script{in: bufio.NewReaderSize(r, scriptBufferSize), current: source{name: name, line: 1}}
 }
+
+// RequireUTF8 makes Next refuse a line that is in another encoding, with a *PositionError that
+// wraps err. Comments and escapes may stand for any bytes.
+func (s *Script) RequireUTF8(err error) { s.notUTF8 = err }
 
 // Next returns the next command, whose Words are valid until the following call. The error is:
 //
@@ -151,10 +158,32 @@ func (s *Script) loadCommands() {
 		return
 	}
 	var syntax *SyntaxError
-	if errors.As(err, &syntax) {
+	hasSyntaxError := errors.As(err, &syntax)
+	if s.notUTF8 != nil && s.isInOtherEncoding(hasSyntaxError) {
+		s.commands = s.commands[:0]
+		s.pendingErr = &PositionError{Position: s.current.position(0), Err: s.notUTF8}
+	} else if hasSyntaxError {
 		s.commands = s.commands[:0]
 		s.pendingErr = &PositionError{Position: s.current.position(syntax.Offset), Err: syntax}
 	}
+}
+
+// isInOtherEncoding reports whether the words of the current source are not UTF-8, or its first
+// word has the NUL bytes of UTF-16. Another encoding may also be the cause of a syntax error.
+func (s *Script) isInOtherEncoding(hasSyntaxError bool) bool {
+	text := s.current.text
+	if i := strings.IndexByte(text, 0); i == 0 || i == 1 {
+		return true
+	}
+	if utf8.ValidString(text) {
+		return false
+	}
+	for _, c := range s.commands {
+		if slices.ContainsFunc(c.Words, func(w Word) bool { return !utf8.ValidString(text[w.Start:w.End]) }) {
+			return true
+		}
+	}
+	return hasSyntaxError
 }
 
 // readLine appends the next line, with its line end, to s.text. It reports whether it has read
@@ -164,10 +193,6 @@ func (s *Script) readLine() bool {
 	for s.readErr == nil {
 		if _, s.readErr = s.in.Peek(1); s.readErr != nil {
 			break
-		}
-		isStartOfScript := s.current.line == 1 && s.lines == 0 && s.text.Len() == 0
-		if isStartOfScript {
-			s.readErr = s.skipByteOrderMark()
 		}
 
 		buffered, _ := s.in.Peek(s.in.Buffered())
@@ -183,20 +208,6 @@ func (s *Script) readLine() bool {
 		}
 	}
 	return s.text.Len() > before
-}
-
-// skipByteOrderMark skips the mark with which editors on Windows begin a file. At least one byte
-// must be buffered. It waits for further bytes only if that one may begin the mark.
-func (s *Script) skipByteOrderMark() error {
-	const mark = "\ufeff"
-	if first, _ := s.in.Peek(1); first[0] != mark[0] {
-		return nil
-	}
-	start, err := s.in.Peek(len(mark))
-	if string(start) == mark {
-		_, err = s.in.Discard(len(mark))
-	}
-	return err
 }
 
 // lineLength returns the length of the first line of text, with its line end. If the line is not

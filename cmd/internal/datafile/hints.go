@@ -57,6 +57,9 @@ func stemOf(path string) string {
 	return stem
 }
 
+// readingFlags are the names of the fields of a Reading.
+var readingFlags = []string{"--encoding", "--decimal", "--dates"}
+
 // withImportHint adds an import command to the error of reading a file with the options in tried.
 // It adds none after a read error, or if even numbered rows are refused and no flag would help.
 func withImportHint(err error, tried files.ImportOptions) error {
@@ -68,6 +71,11 @@ func withImportHint(err error, tried files.ImportOptions) error {
 	isDamaged := tried.Number && len(inputErr.Suggestions) == 0
 	if isDamaged {
 		return err
+	}
+
+	// A query has these flags too.
+	if ways := inputErr.Suggestions; len(ways) > 0 && len(ways[0].Flags) == 2 && slices.Contains(readingFlags, ways[0].Flags[0]) {
+		return &exit.Error{Err: err, Hint: notice.Note(ways[0].Text + ", use " + strings.Join(ways[0].Flags, " "))}
 	}
 
 	hint := notice.Note("to read it with other flags, import it", suggestedImport(tried, inputErr))
@@ -86,6 +94,11 @@ func suggestedImport(tried files.ImportOptions, inputErr *files.InputError) noti
 	choosesKey := slices.Contains(flags, "--key") || slices.Contains(flags, "--number")
 	if !choosesKey {
 		flags = slices.Concat(keyFlags(tried), flags)
+	}
+	for i, value := range []string{tried.Encoding, tried.Decimal, tried.Dates} {
+		if value != "" {
+			flags = slices.Concat(flags, []string{readingFlags[i], value})
+		}
 	}
 	if suggestion.Convert == "" || len(suggestion.Flags) == 0 {
 		return importCommand(tried.Name, flags...)

@@ -47,7 +47,8 @@ func (o Options) query() query {
 // command needs. Otherwise, or if that fails, it returns pairs, whose notices say what is missing.
 func fitToQuery(ctx context.Context, pairs *importer.Snapshot, path string, o Options) *importer.Snapshot {
 	q := o.query()
-	numbered := files.ImportOptions{Name: path, Number: true}
+	numbered, keyed := o.ImportOptions(path), o.ImportOptions(path)
+	numbered.Number, keyed.Key = true, "key"
 
 	droppedColumns := pairs.ExtraColumns
 	if pairs.MayBeTable {
@@ -73,7 +74,7 @@ func fitToQuery(ctx context.Context, pairs *importer.Snapshot, path string, o Op
 	reading := pairs
 	if !lacksRows {
 		// Rows that are alike as pairs may still differ in another column.
-		reading = replaceWithTable(ctx, pairs, files.ImportOptions{Name: path, Key: "key"})
+		reading = replaceWithTable(ctx, pairs, keyed)
 		if !q.needsNumbers(reading) {
 			return reading
 		}

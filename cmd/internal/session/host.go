@@ -26,7 +26,9 @@ func (h Host) Key() (key dbconn.OpenKey, anyTable bool) {
 		Author:     h.Author(),
 		Background: h.Serving,
 		Archive:    set.Archive,
-		Table:      datafile.Options{Fields: strings.Join(set.QueriedFields, datafile.FieldSeparator), Use: set.TableUse},
+		Table: datafile.Options{
+			Fields: strings.Join(set.QueriedFields, datafile.FieldSeparator), Use: set.TableUse, Reading: set.Reading,
+		},
 	}, !h.dependsOnQuery
 }
 

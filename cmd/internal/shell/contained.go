@@ -107,7 +107,7 @@ func (c *containmentCheck) script(sc session.Script, depth int) bool {
 	defer in.Close()
 
 	var line []string
-	for text := words.NewScript(name, in); ; {
+	for text := parseScript(c.s, sc, name, in); ; {
 		command, err := text.Next()
 		if _, isSyntaxError := errors.AsType[*words.SyntaxError](err); isSyntaxError {
 			continue

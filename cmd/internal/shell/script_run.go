@@ -14,6 +14,7 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/format/charset"
 	"kvsh/repl/words"
 )
 
@@ -66,7 +67,7 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 	// The queue collects consecutive writes, so that they share an fsync. The script is read
 	// through it, so that it can run them before a wait for more input.
 	queue := &writeQueue{ctx: ctx, s: s, runner: r, run: run, in: in}
-	return withDeferredErasure(ctx, s, func() error { return r.runCommands(ctx, s, words.NewScript(name, queue), queue, run) })
+	return withDeferredErasure(ctx, s, func() error { return r.runCommands(ctx, s, parseScript(s, sc, name, queue), queue, run) })
 }
 
 // runCommands runs the commands of a script that is read through queue. It returns as script does.
@@ -121,13 +122,29 @@ func (r *Runner) runCommands(ctx context.Context, s *session.Session, commands *
 func openScript(ctx context.Context, s *session.Session, sc session.Script) (name string, in io.ReadCloser, err error) {
 	switch {
 	case !sc.File:
-		return sc.Name, io.NopCloser(strings.NewReader(sc.Text)), nil
+		return sc.Name, io.NopCloser(strings.NewReader(strings.TrimPrefix(sc.Text, "\ufeff"))), nil
 	case sc.Name == "-":
 		// At the prompt, a read that Ctrl-C had abandoned would swallow the next keys.
 		return "stdin", s.OpenStdin(s.Running), nil
 	}
 	in, err = s.OpenInput(ctx, sc.Name)
 	return sc.Name, in, err
+}
+
+// parseScript returns the commands of the script sc, which in holds. The text of -c is an argument,
+// so it may have any bytes.
+func parseScript(s *session.Session, sc session.Script, name string, in io.Reader) *words.Script {
+	if !sc.File {
+		return words.NewScript(name, in)
+	}
+
+	encoding := s.ScriptEncoding()
+	script := words.NewScript(name, charset.NewReader(in, encoding))
+	if encoding != charset.Bytes {
+		script.RequireUTF8(exit.AsUsage(charset.ErrNotUTF8).
+			WithHint("save the script as UTF-8, or name its encoding with --encoding NAME"))
+	}
+	return script
 }
 
 // scriptCommand runs c, whose words are line, unless the context has ended.

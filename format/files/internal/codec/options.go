@@ -1,6 +1,12 @@
 package codec
 
-import "cmp"
+import (
+	"cmp"
+	"unicode/utf8"
+
+	"kvsh/format/charset"
+	"kvsh/format/files/internal/notation"
+)
 
 // Options control an import. They are declared here so that the readers of the formats can use
 // them. Callers know the type as files.ImportOptions, which documents the fields in full.
@@ -12,9 +18,13 @@ type Options struct {
 	Key, Value string
 	Number     bool
 
-	// These describe the dialect of a table, and the encoding of a text. "" means detect.
+	// These describe the dialect of a table, and the encoding of a text. "" is the default.
 	Separator, Quotes, Header, Encoding string
 	Ragged                              bool
+
+	// These convert amounts and dates. Readers use only Notations, which may be nil.
+	Decimal, Dates string
+	Notations      *notation.Columns
 
 	// These skip Redis values instead of converting or refusing them.
 	SkipUnsupported, SkipStreams bool
@@ -35,6 +45,11 @@ func (o *Options) SelectsFields() bool { return o.Key != "" || o.Value != "" || 
 
 // MakesObjects reports whether the value of a record is a JSON object built from its fields.
 func (o *Options) MakesObjects() bool { return o.SelectsFields() && o.Value == "" }
+
+// RefusesText reports whether text is not UTF-8, and the user has not asked to keep such bytes.
+func (o *Options) RefusesText(text []byte) bool {
+	return !utf8.Valid(text) && o.Encoding != charset.Bytes
+}
 
 // KeyName returns the name of the key field.
 func (o *Options) KeyName() string { return cmp.Or(o.Key, "key") }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"kvsh/format/charset"
+
 	"kvsh/scripts/search"
 )
 
@@ -45,7 +47,7 @@ func TestSourceTellsBadDataFromAFailingDisk(t *testing.T) {
 	for cause, want := range map[error]string{
 		io.ErrUnexpectedEOF: "stdin: byte 4: the compressed data is cut off",
 		gzip.ErrChecksum:    "stdin: byte 4: the compressed data is damaged",
-		ErrInvalidUTF16:     "stdin:3: " + ErrInvalidUTF16.Error(),
+		charset.ErrNotUTF8:  "stdin:3: text that is not UTF-8",
 		syscall.EIO:         "stdin: byte 4: " + syscall.EIO.Error(),
 	} {
 		source := NewSource(io.MultiReader(strings.NewReader("a\nb\n"), iotest.ErrReader(cause)), "")

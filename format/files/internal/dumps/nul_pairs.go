@@ -2,6 +2,7 @@ package dumps
 
 import (
 	"bytes"
+	"unicode"
 	"unicode/utf8"
 
 	"kvsh/format/files/internal/codec"
@@ -32,10 +33,13 @@ func ReadNUL(j *codec.Job) error {
 
 // LooksLikeNUL reports whether the input may be in the format of ReadNUL. It must begin with a
 // non-empty UTF-8 key and a NUL byte. If the whole input is already buffered, it must end in a NUL
-// byte too.
+// byte too. UTF-16 can look like that, but has control bytes in the key or line feeds between NULs.
 func LooksLikeNUL(in *codec.Source) bool {
 	key, _, found := bytes.Cut(in.Window(), []byte{0})
-	return found && len(key) > 0 && utf8.Valid(key) && (!in.EOF || bytes.HasSuffix(in.Window(), []byte{0}))
+	if !found || bytes.ContainsFunc(key, unicode.IsControl) || bytes.Contains(in.Window(), []byte("\x00\n\x00")) {
+		return false
+	}
+	return len(key) > 0 && utf8.Valid(key) && (!in.EOF || bytes.HasSuffix(in.Window(), []byte{0}))
 }
 
 // LooksLikeEnviron reports whether every NUL-terminated string in text is NAME=VALUE, as env -0

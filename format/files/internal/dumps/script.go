@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kvsh/format"
+	"kvsh/format/charset"
 	"kvsh/format/files/internal/codec"
 	"kvsh/repl/words"
 )
@@ -30,6 +31,9 @@ func ReadScript(j *codec.Job) error {
 	// be given the line and column that its errors report.
 	script := words.NewScript("", j.In.Rest())
 	j.In.Consume(len(j.In.Window()))
+	if j.Opt.Encoding != charset.Bytes {
+		script.RequireUTF8(charset.ErrNotUTF8)
+	}
 
 	for {
 		c, err := script.Next()
@@ -39,6 +43,9 @@ func ReadScript(j *codec.Job) error {
 			return nil
 		case errors.As(err, &bad):
 			j.In.SetPosition(bad.Position.Line, bad.Position.Column)
+			if bad.Err == charset.ErrNotUTF8 {
+				return j.In.EncodingError()
+			}
 			return j.In.ErrorAt(0, bad.Err.Error())
 		case err != nil:
 			return j.In.ReadError(errors.Unwrap(err))

@@ -147,6 +147,9 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 		return len(line), nil
 	}
 	if key == nil {
+		if m.Opt.RefusesText(line) {
+			return 0, m.In.EncodingError()
+		}
 		return 0, SuggestINI(m.In.Window(), m.In.ErrorAt(0, "want NAME=VALUE"))
 	}
 
@@ -164,6 +167,9 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 		if !s.isExported {
 			m.literalUntil = max(m.literalUntil, m.In.Offset+int64(s.start+s.word.literalAt))
 		}
+		if m.Opt.RefusesText(s.plain) {
+			return 0, m.In.EncodingError()
+		}
 		m.countLiteral(&s)
 		return len(line), m.Out.Emit(0, codec.Record{Key: s.key, Value: s.plain})
 	}
@@ -171,6 +177,10 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 	value, err := m.unquotedValue(&s)
 	if err != nil {
 		return 0, err
+	}
+	// A comment may be in any encoding, and so may the bytes that $'…' spells with escapes.
+	if m.Opt.RefusesText(value) && m.Opt.RefusesText(m.In.Window()[:s.end]) {
+		return 0, m.In.EncodingError()
 	}
 	m.countUnquoted(&s, value)
 	return s.end, m.Out.Emit(0, codec.Record{Key: s.key, Value: value})

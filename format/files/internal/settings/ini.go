@@ -3,7 +3,6 @@ package settings
 import (
 	"bytes"
 	"fmt"
-	"unicode/utf8"
 
 	"kvsh/format/files/internal/codec"
 )
@@ -88,7 +87,7 @@ func (c *lineCount) add(lineNumber int64) {
 }
 
 func (r *iniReader) readLine(line []byte) error {
-	if !utf8.Valid(line) && r.Opt.Encoding != "bytes" {
+	if r.Opt.RefusesText(line) {
 		return r.In.EncodingError()
 	}
 	text := bytes.TrimSpace(line)

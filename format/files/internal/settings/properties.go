@@ -21,14 +21,11 @@ const propertyBlanks = " \t\f"
 //	city: Z\u00fcrich
 //	fruits apple, \
 //	       pear
-//
-// By default, a setting that is not UTF-8 is read as ISO 8859-1, the original encoding of the
-// format.
 func ReadProperties(j *codec.Job) error {
 	var setting []byte // the current setting, with its continuation lines joined
-	// latin1 counts the settings that were decoded from ISO 8859-1. windowsPathLine is the first
-	// line that seems to have a Windows path, whose backslashes would be taken for escapes, or 0.
-	var latin1, windowsPathLine int64
+	// windowsPathLine is the first line that seems to have a Windows path, whose backslashes would be
+	// taken for escapes, or 0.
+	var windowsPathLine int64
 	for {
 		line, n, err := propertyLine(j)
 		if err != nil {
@@ -43,9 +40,8 @@ func ReadProperties(j *codec.Job) error {
 			setting = append(setting, line[:len(line)-1]...)
 		case len(setting)+len(line) > 0:
 			setting = append(setting, line...)
-			if !utf8.Valid(setting) && j.Opt.Encoding != "bytes" {
-				setting = fromLatin1(setting)
-				latin1++
+			if j.Opt.RefusesText(setting) {
+				return j.In.EncodingError()
 			}
 			if windowsPathLine == 0 && codec.HasWindowsPath(setting, false) {
 				windowsPathLine = j.In.LineNumber()
@@ -60,9 +56,8 @@ func ReadProperties(j *codec.Job) error {
 			return j.In.LineError("a record of more than 128 MiB")
 		}
 
-		// At the end of the file, report the guesses.
+		// At the end of the file, report the guess.
 		if n == 0 {
-			j.Report.GuessCounted(latin1, "setting", "decoded from ISO 8859-1")
 			if windowsPathLine > 0 {
 				j.Report.Guess(fmt.Sprintf("backslash escapes changed what may be a Windows path in line %d", windowsPathLine))
 			}
@@ -164,12 +159,4 @@ func cutCodeUnit(text []byte) (unit rune, rest []byte, ok bool) {
 	}
 	n, err := strconv.ParseUint(string(text[2:6]), 16, 16)
 	return rune(n), text[6:], err == nil
-}
-
-// fromLatin1 converts ISO 8859-1 to UTF-8.
-func fromLatin1(text []byte) (b []byte) {
-	for _, c := range text {
-		b = utf8.AppendRune(b, rune(c))
-	}
-	return b
 }

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"kvsh/format"
+	"kvsh/format/charset"
 	"kvsh/format/files/internal/codec"
 )
 
@@ -102,7 +103,7 @@ func (c *columns) hasCompositeKey() bool { return len(c.keyParts) > 0 }
 // named after its position.
 func (t *Reader) setColumns(names ...string) error {
 	// JSON cannot hold a name that is not UTF-8.
-	needsUTF8 := t.Opt.Encoding != "bytes" || t.Opt.MakesObjects()
+	needsUTF8 := t.Opt.Encoding != charset.Bytes || t.Opt.MakesObjects()
 
 	cols := columns{isTaken: map[string]bool{}, duplicates: map[string][]string{}}
 	for _, name := range names {

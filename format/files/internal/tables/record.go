@@ -9,6 +9,7 @@ import (
 
 	"kvsh/format"
 	"kvsh/format/files/internal/codec"
+	"kvsh/format/files/internal/notation"
 )
 
 // This file converts the current row of a Reader to a record. If the options select fields (--key,
@@ -30,6 +31,9 @@ type recordBuffers struct {
 	joinedKey  []byte   // the composite key itself
 	value      []byte   // a value that was decoded from base64, or built as a JSON object
 	names      codec.NameEncoder
+
+	notations      []*notation.Column // see notationColumns
+	convertedCells []byte             // the amounts and dates of the row, one after another
 }
 
 // importRow converts the current row to a record and emits it.
@@ -46,6 +50,13 @@ func (t *Reader) importRow() error {
 		for i := range t.fields {
 			t.fields[i] = bytes.TrimPrefix(t.fields[i], []byte{format.SheetMark})
 		}
+	}
+	if notations := t.Opt.Notations; notations != nil {
+		if !notations.IsDecided() {
+			t.surveyRow()
+			return nil
+		}
+		t.convertRow()
 	}
 
 	r := codec.Record{Key: cols.key.plain.cellIn(t.fields), Value: cols.value.plain.cellIn(t.fields)}

@@ -1,11 +1,9 @@
 package tables
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
-	"unicode/utf8"
 
 	"kvsh/format"
 	"kvsh/format/files/internal/codec"
@@ -139,47 +137,4 @@ func (t *Reader) fitsNextRow(style string) bool {
 		return false
 	}
 	return !t.cols.areKnown() || len(r.fields) == len(t.cols.names)
-}
-
-// rowEncodingError is Source.EncodingError for the current row, which was split from text. It
-// suggests --encoding bytes first if the row seems to be binary data in a UTF-8 file, because any
-// other encoding would garble the file.
-func (t *Reader) rowEncodingError(text []byte) error {
-	e := t.In.EncodingError()
-	hasControlBytes := slices.ContainsFunc(text, func(c byte) bool { return c < '\t' })
-	if hasControlBytes || t.mayBeOldExport(text) || t.hasMultibyteText() {
-		// EncodingError suggests windows-1252 and then bytes.
-		slices.Reverse(e.Suggestions)
-	}
-	return e
-}
-
-// mayBeOldExport reports whether kvsh 1.2 or earlier could have exported the current row without
-// base64. Those releases looked for binary data only in the first 200 rows or 1 MiB.
-func (t *Reader) mayBeOldExport(text []byte) bool {
-	isLate := t.In.LineNumber() > 200 || t.In.Offset > 1<<20
-	isFromWindows := bytes.HasSuffix(text, []byte("\r\n"))
-	hasOwnHeader := t.isExport || t.isSheet
-	return hasOwnHeader && isLate && !isFromWindows
-}
-
-// hasMultibyteText looks for signs of UTF-8 in the cells of the current row, in the rows around it,
-// and at the start of the input.
-func (t *Reader) hasMultibyteText() bool {
-	texts := append([][]byte{t.In.Buffered()}, t.fields...)
-	if t.Recorded != nil {
-		texts = append(texts, t.Recorded()...)
-	}
-	return slices.ContainsFunc(texts, hasMultibyteLine)
-}
-
-// hasMultibyteLine reports whether some line is valid UTF-8 but not ASCII, which hardly ever
-// happens in another encoding.
-func hasMultibyteLine(text []byte) bool {
-	for line := range bytes.Lines(text) {
-		if utf8.Valid(line) && utf8.RuneCount(line) < len(line) {
-			return true
-		}
-	}
-	return false
 }
