@@ -41,7 +41,7 @@ const maxNumberTexts = 64
 // number that can be added.
 func (g *Group) AddNumber(v Value) bool {
 	var d decimal
-	if !d.parse(v.Text()) || !d.canBeAdded() {
+	if !d.parse(unpadded(v.Text())) || !d.canBeAdded() {
 		return false
 	}
 

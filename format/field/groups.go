@@ -161,11 +161,16 @@ func (g *Groups) Add(v Value) (group *Group, isNew bool, err error) {
 	return group, isNew, nil
 }
 
-// groupOfText finds or creates the group for exactly the text of v.
+// groupOfText finds or creates the group for exactly the text of v, apart from the padding of a
+// number or a time.
 func (g *Groups) groupOfText(v Value) (*Group, error) {
 	var name []byte
 	if !v.Empty() {
 		name = v.Text()
+	}
+	if len(unpadded(name)) < len(name) {
+		g.scalarBuffer.classify(v)
+		name = g.scalarBuffer.text
 	}
 	if group, ok := g.byName[string(name)]; ok {
 		return group, nil

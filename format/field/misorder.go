@@ -20,6 +20,7 @@ import (
 // begins with its year, or a time with a two-digit hour of the 24-hour clock, is assumed to order
 // well.
 func Misorders(text []byte) bool {
+	text = unpadded(text)
 	if startsWithMonth(text) {
 		rest := bytes.TrimLeft(bytes.TrimLeftFunc(text, isLetter), " .-/")
 		return digitsEnd(rest, 0) > 0

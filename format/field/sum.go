@@ -41,7 +41,7 @@ func (d *decimal) canBeAdded() bool {
 // Add adds v, which is not a list, and reports whether it is a number that can be added.
 func (s *Sum) Add(v Value) bool {
 	var d decimal
-	if !d.parse(v.Text()) || !d.canBeAdded() {
+	if !d.parse(unpadded(v.Text())) || !d.canBeAdded() {
 		return false
 	}
 	s.add(&d)
