@@ -115,7 +115,7 @@ func (o *Operand) IsSpelledAs(v Value) bool {
 			return false
 		}
 		plain := sign + withoutGrouping(integer) + "." + fraction
-		return d.parse([]byte(plain)) && d.compare(&o.number) == 0
+		return d.parse([]byte(plain)) && o.compareNumber(&d) == 0
 	})
 }
 

@@ -2,6 +2,7 @@ package field
 
 import (
 	"cmp"
+	"math"
 	"strconv"
 	"strings"
 )
@@ -139,7 +140,8 @@ func (d *decimal) sign() int {
 	return 1
 }
 
-// compare returns -1, 0 or 1 if d is less than, equal to or greater than e.
+// compare returns -1, 0 or 1 if d is less than, equal to or greater than e. It is exact, so queries
+// call roundFraction first.
 func (d *decimal) compare(e *decimal) int {
 	sign := d.sign()
 	if sign != e.sign() {
@@ -159,11 +161,52 @@ func (d *decimal) compare(e *decimal) int {
 	return sign * cmp.Compare(d.digits(), e.digits())
 }
 
-// compareNumbers compares two texts that are known to be numbers.
+// minNormalPoint is the lowest point at which a float64 still holds floatDigits digits.
+const minNormalPoint = -306
+
+// needsRounding reports whether d is a fraction that may have more digits than a float64 holds.
+func (d *decimal) needsRounding() bool {
+	return (d.digits() > floatDigits || d.point < minNormalPoint) && !d.isInteger()
+}
+
+// roundFraction gives d the value by which queries compare, sort and group it. As in sqlite3, an
+// integer is exact, and any other number stands for the nearest float64. So 19.989999999999998436
+// becomes 19.99. The text of d is kept.
+func (d *decimal) roundFraction() {
+	if !d.needsRounding() {
+		return
+	}
+	if rounded, ok := decimalOf(d.float()); ok {
+		d.head, d.tail, d.point, d.negative = rounded.head, rounded.tail, rounded.point, rounded.negative
+	}
+}
+
+// nextFloat returns the float64 after d in the direction of sign, or d if that would be infinite.
+func (d *decimal) nextFloat(sign int) decimal {
+	if next, ok := decimalOf(math.Nextafter(d.float(), math.Inf(sign))); ok {
+		return next
+	}
+	return *d
+}
+
+// decimalOf returns the shortest decimal that rounds to x, or false if x is infinite. A large x
+// keeps all its digits, because it is compared with exact integers.
+func decimalOf(x float64) (d decimal, ok bool) {
+	format, places := byte('e'), -1
+	if math.Abs(x) >= maxExactInteger {
+		format, places = 'f', 0
+	}
+	ok = d.parse(strconv.AppendFloat(make([]byte, 0, 24), x, format, places, 64))
+	return d, ok
+}
+
+// compareNumbers compares two texts that are known to be numbers, as queries do.
 func compareNumbers(a, b []byte) int {
 	var x, y decimal
 	x.parse(a)
 	y.parse(b)
+	x.roundFraction()
+	y.roundFraction()
 	return x.compare(&y)
 }
 
