@@ -133,6 +133,9 @@ func (g *Group) compare(other *Group) int {
 		// Two different ranges never tie, so both names are single numbers.
 		order = compareNumbers([]byte(g.Name), []byte(other.Name))
 	}
+	if order == 0 && g.class == TextClass {
+		order = bytes.Compare(sortText([]byte(g.Name)), sortText([]byte(other.Name)))
+	}
 	if order == 0 {
 		order = strings.Compare(g.Name, other.Name)
 	}

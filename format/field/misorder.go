@@ -16,14 +16,18 @@ import (
 //   - areIDs recognizes hashes and similar IDs, which contain digits but need no warning.
 
 // Misorders reports whether text looks like a date, an amount or a version whose order as text is
-// not its real order: 1/10/2014, Mar 5 2026, 08:00 PM, 999,282, $50, 12% or v10.0.0. A date that
-// begins with its year, or a time with a two-digit hour of the 24-hour clock, is assumed to order
-// well.
+// not its real order: 1/10/2014, Mar 5 2026, 08:00 PM EST, 999,282, $50, 12% or v10.0.0. A date
+// that begins with its year, or a time with a two-digit hour, is assumed to order well unless it
+// has AM or PM.
 func Misorders(text []byte) bool {
 	text = unpadded(text)
 	if startsWithMonth(text) {
 		rest := bytes.TrimLeft(bytes.TrimLeftFunc(text, isLetter), " .-/")
 		return digitsEnd(rest, 0) > 0
+	}
+
+	if len(text) > len("Mon ") && text[3] == ' ' && isWeekday(text[:3]) {
+		return hasAMOrPM(text) // date(1) prints such times in the US.
 	}
 
 	// Find the first number, after any sign, currency symbol or version prefix such as v or ^.
@@ -47,11 +51,8 @@ func Misorders(text []byte) bool {
 	separator, nextPart := rest[0], rest[1:]
 	startsWithYear := digits == 4 && continuesDate(rest)
 	startsWithHour := digits == 2 && separator == ':'
-	if startsWithHour {
+	if startsWithHour || startsWithYear {
 		return hasAMOrPM(rest)
-	}
-	if startsWithYear {
-		return false
 	}
 	isSeparated := strings.IndexByte(".,/-:' ", separator) >= 0
 	return isSeparated && (isDigit(nextPart[0]) || startsWithMonth(nextPart))
@@ -64,11 +65,6 @@ func continuesDate(rest []byte) bool {
 		return rest[0] == '-' || rest[0] == '/'
 	}
 	return digitsEnd(rest, 1) == len(".01") && bytes.HasPrefix(rest[len(".01"):], []byte(".")) && digitsEnd(rest, len(".01.")) == len(".01.05")
-}
-
-func hasAMOrPM(text []byte) bool {
-	suffix := text[max(len(text)-len("AM"), 0):]
-	return bytes.EqualFold(suffix, []byte("AM")) || bytes.EqualFold(suffix, []byte("PM"))
 }
 
 // digitsLineUp reports whether two texts have their digits in the same places, so that the numbers
@@ -121,7 +117,7 @@ func (w *Widths) Add(v Value) {
 		return
 	}
 
-	text := v.Text()
+	text := sortText(v.Text())
 	w.Differ = WidthsDiffer(w.longest, text)
 	if len(text) > len(w.longest) {
 		w.longest = append(w.longest[:0], text...)

@@ -7,6 +7,7 @@ func TestMisorders(t *testing.T) {
 		true: {
 			"1/10/2014", "05.03.2026", "5-Mar-2026", "5 March 2026", "Mar 5, 2026", "1/1/2013 9:00 PM", "9:30",
 			"999,282", "1 200,50", "$50", "-$5.10", "50 €", "12%", "10.0.0", "v1.2", "^7.3.5", "1.2.3-beta",
+			"2026-03-05 01:10 PM EST", "2026.03.05 01:10:30 p.m.", "Thu Mar  5 01:10:00 PM UTC 2026",
 		},
 		false: {"", "M", "Rope", "Mars 2", "May", "3fa4", "12 Monkeys", "09:30", "2026-03-05-notes", "2026-W10", "N/A", "$"},
 	} {
@@ -25,7 +26,9 @@ func TestTextOrderAgainstDigits(t *testing.T) {
 	}{
 		{"10:29", "9:00", TextOrder},
 		{"8:15", "09:00", TextOrder},
-		{"08:15 PM", "09:00", TextOrder},
+		{"08:15 PM", "09:00", NoDoubt},
+		{"08:15 PM EST", "09:00", TextOrder},
+		{"20:15 EST", "09:00 PM", Incomparable},
 		{"closed", "09:00", TextOrder},
 		{"2a10", "2a9", TextOrder},
 		{"01HQX3ZK8A5T2N7V9C4M6P0RWE", "01J00000000000000000000000", NoDoubt},

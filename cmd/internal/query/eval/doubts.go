@@ -195,5 +195,5 @@ var UnsortableTime = search.Lazy(strings.Join([]string{
 	`^\d\d?/\d\d?/\d\d`,                // 01/31/26
 	`^\d\d?[.-]\d\d?[.-](19|20)\d\d\b`, // 31.01.2026
 	`^(\d\d?\W?)?(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\W*(\d|$)`, // Jan 31, or 31-Jan-26
-	`^\d\d?:\d\d.*[ap]m$`, // 08:00 PM
+	`\d:\d.*\d\pZ*[ap]\.?m\b`, // 08:00 PM EST, with or without a date
 }, "|"))

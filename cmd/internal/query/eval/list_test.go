@@ -17,7 +17,7 @@ import (
 // condition knows.
 var similarTexts = strings.Split(`0,-0,0E8,3,03,+3,-3,3.0,30,3.1,3.10,3.1000000000000000888, 3.1, 03,31,200,2e2,200 OK,$2.00,a3b1,1500,2025,2026,2026.0,9999,`+
 	`1772704800,1772704800000,2026-02,2026-03,2026-03-05,2026/03/05,2026-03-31,2026-12-31,2026-03-05 10:00:00Z,`+
-	`2026-03-05T11:00:00+01:00,2026-03-05T10:00:00.000Z,2026-03-05T10:00:00.0005Z,-7d,null,NULL,None,true,True,false,`+
+	`2026-03-05T11:00:00+01:00,2026-03-05T10:00:00.000Z,2026-03-05T10:00:00.0005Z,1:10 PM,1:10pm,13:10,13:10:00,9am,9:00,-7d,null,NULL,None,true,True,false,`+
 	`ada,bob,ada bob,ada|3,bob;,a*,*b,a?a,a%,%o%,[ab]da,[ab]*,[ab]x,a\da,b* or 31,N/A`, ",")
 
 func listOf(t *testing.T, keyword string, items []string) *syntax.Tree {
