@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // A value that is neither a number nor a time is ordered as text, byte by byte. That surprises the
@@ -45,16 +46,17 @@ func Misorders(text []byte) bool {
 	}
 
 	// Without a unit, the number must be followed by a separator and another number or a month.
-	if len(rest) < 2 {
+	separator, size := utf8.DecodeRune(rest)
+	nextPart := rest[size:]
+	if len(nextPart) == 0 {
 		return false
 	}
-	separator, nextPart := rest[0], rest[1:]
 	startsWithYear := digits == 4 && continuesDate(rest)
 	startsWithHour := digits == 2 && separator == ':'
 	if startsWithHour || startsWithYear {
 		return hasAMOrPM(rest)
 	}
-	isSeparated := strings.IndexByte(".,/-:' ", separator) >= 0
+	isSeparated := strings.ContainsRune(".,/-:'’ \u00a0\u202f", separator)
 	return isSeparated && (isDigit(nextPart[0]) || startsWithMonth(nextPart))
 }
 

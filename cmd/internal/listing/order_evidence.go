@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode"
 
+	"kvsh/cmd/internal/query/advice"
 	"kvsh/cmd/internal/query/search"
 	"kvsh/format/field"
 )
@@ -95,14 +96,12 @@ func parseDates(layout string, texts []string) (dates []time.Time, ok bool) {
 // version matches the numbers of a version, as in 1.10.0, v1.10 and 1.10.0-rc1.
 var version = search.Lazy(`^[v^~]?(\d+(?:\.\d+)+)(?:[-+]|$)`)
 
-var ipAddress = search.Lazy(`^\d{1,3}(\.\d{1,3}){3}$`)
-
 // versions returns the numbers of each text that is a version, in the order of the texts. An IP
 // address does not count.
 func (e *textEvidence) versions() (all [][]int) {
 	for _, text := range slices.Sorted(maps.Keys(e.texts)) {
 		match := version().FindStringSubmatch(text)
-		if match == nil || ipAddress().MatchString(text) {
+		if match == nil || advice.IPAddress().MatchString(text) {
 			continue
 		}
 		var numbers []int

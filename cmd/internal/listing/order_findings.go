@@ -3,6 +3,7 @@ package listing
 import (
 	"slices"
 
+	"kvsh/cmd/internal/query/advice"
 	"kvsh/engine"
 	"kvsh/format/field"
 	"kvsh/format/secret"
@@ -22,6 +23,9 @@ type orderFindings struct {
 
 	// isLimited means that --limit is set, so that the order decides which entries are printed.
 	isLimited bool
+
+	// source decides the wording of the hints.
+	source advice.Source
 
 	// readsValues means that the order depends on more than the keys and their properties. Only
 	// then are the entries counted whose fields cannot be read: secrets, and invalid JSON objects.
@@ -54,8 +58,8 @@ type fieldFindings struct {
 	textsAreBeyondLimit bool
 }
 
-func newOrderFindings(fields []sortField, isLimited bool) orderFindings {
-	o := orderFindings{isLimited: isLimited}
+func newOrderFindings(fields []sortField, isLimited bool, source advice.Source) orderFindings {
+	o := orderFindings{isLimited: isLimited, source: source}
 	for _, f := range fields {
 		o.fields = append(o.fields, fieldFindings{sortField: f})
 		isAboutKey := f.name == field.Key || isKeyProperty(f.name)

@@ -47,7 +47,7 @@ func checkWhere(t *testing.T, arg string, values []string) {
 			}
 		}
 	}
-	for _, p := range slices.Concat(advice.Problems(tree, &m.Seen), advice.SQLDifferences(tree, &m.Seen)) {
+	for _, p := range slices.Concat(advice.Problems(tree, &m.Seen, advice.Database), advice.SQLDifferences(tree, &m.Seen)) {
 		advice.IsExpression(p.UnseenField, []string{"a", "b"})
 		if p.Text == "" || p.Hint == "" {
 			t.Fatalf("%q has the problem %+v, want a text and a hint", arg, p)

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/query/eval"
-	"kvsh/cmd/internal/query/search"
 	"kvsh/cmd/internal/query/syntax"
 	"kvsh/cmd/internal/quote"
 	"kvsh/format"
@@ -26,12 +25,12 @@ import (
 // A test is one comparison of --where, such as total>5, and its terms are its operands.
 
 // doubtProblems returns a problem for each doubt of a test that still stands.
-func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
+func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations, source Source) (all []Problem) {
 	for doubt := range field.DoubtCount {
 		if seen.Doubtful[doubt].N == 0 || !stillStands(test, seen, doubt) {
 			continue
 		}
-		p := describeDoubt(tree, test, seen, doubt)
+		p := describeDoubt(tree, test, seen, doubt, source)
 		p.IsUnsafe = seen.RiskySelected[doubt].N > 0
 		p.MayBeMeant = !provesMistake(test, seen, doubt)
 		if doubt == field.Keyword && isOrdinaryNone(test) {
@@ -116,7 +115,7 @@ func namesTime(name string) bool {
 }
 
 // describeDoubt returns the text and the hint for the values that have a doubt.
-func describeDoubt(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) (p Problem) {
+func describeDoubt(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt, source Source) (p Problem) {
 	t := seen.Doubtful[doubt]
 	values, example := format.HumanPlural(t.N, "value"), Example(t)
 	switch doubt {
@@ -138,7 +137,7 @@ func describeDoubt(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservat
 			"if you mean the text, put it in double quotes"
 	case field.TextOrder:
 		p.Text = "dates, times, amounts and versions in this form are compared as text, where 10 comes before 9; that affects " + values + example
-		p.Hint = cmp.Or(ConversionHint(t), "kvsh orders numbers like 1200.5 and times like 2026-11-03; convert the field, or select with a glob")
+		p.Hint = cmp.Or(ConversionHint(t, source), "kvsh orders numbers like 1200.5 and times like 2026-11-03; convert the field, or select with a glob")
 	case field.LetterCase:
 		p.Text = "like is case-sensitive, and case alone decides the result for " + values + example
 		p.Hint = "ilike ignores case; to match case without this note, use a glob like 'name=A*'"
@@ -154,7 +153,7 @@ func describeDoubt(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservat
 		p.Text = "in double quotes, * and ? are not wildcards; as a glob it would match " + values + " more" + example
 		p.Hint = `leave out the quotes for a glob, or write \* and \? without quotes for the characters themselves`
 	default:
-		return describeIncomparable(test, seen)
+		return describeIncomparable(test, seen, source)
 	}
 	return p
 }
@@ -164,7 +163,7 @@ const UnreadableHint = "the value looks like a JSON object but does not parse, p
 
 // describeIncomparable returns the text and the hint for values that could not be compared with the
 // operand of a test, as "NA" cannot with a number.
-func describeIncomparable(test *syntax.Test, seen *eval.TestObservations) Problem {
+func describeIncomparable(test *syntax.Test, seen *eval.TestObservations, source Source) Problem {
 	t := seen.Doubtful[field.Incomparable]
 	missesMatches := seen.MissedMatches.N > 0 && !t.IsUnreadable
 	if missesMatches {
@@ -190,7 +189,7 @@ func describeIncomparable(test *syntax.Test, seen *eval.TestObservations) Proble
 
 	incomparable := seen.CountByDoubt[field.Incomparable]
 	missesFigures := missesMatches || (t.IsFigure && test.Orders() && class != field.TextClass)
-	exampleClass := field.NewSortKey(field.Value{Kind: field.Text, Raw: []byte(t.Text)}, field.Ascending).Class
+	exampleClass := classOf(t.Text)
 	isOperandAtFault := exampleClass != field.TextClass && 2*incomparable > seen.Filled
 	switch {
 	case missesFigures && isOperandAtFault && exampleClass == field.TimeClass:
@@ -198,9 +197,9 @@ func describeIncomparable(test *syntax.Test, seen *eval.TestObservations) Proble
 	case missesFigures && isOperandAtFault:
 		p.Hint = "the field holds numbers, so write a number like 1200.5"
 	case missesFigures:
-		p.Hint = SkippedHint(test.Field, class, t, incomparable < seen.Filled)
-	case !field.IsNumber([]byte(t.Text)):
-		p.Hint = cmp.Or(ConversionHint(t), p.Hint)
+		p.Hint = SkippedHint(test.Field, class, t, incomparable < seen.Filled, source)
+	default:
+		p.Hint = cmp.Or(ConversionHint(t, source), p.Hint)
 	}
 	return p
 }
@@ -247,12 +246,12 @@ func LeftOutText(name string, class field.Class, skipped field.Tally) string {
 
 // SkippedHint says how to convert or leave out the values of a field that look like figures, but are
 // not of a class. anyRead says that other values were read, and so would be left for a result.
-func SkippedHint(name string, class field.Class, skipped field.Tally, anyRead bool) string {
+func SkippedHint(name string, class field.Class, skipped field.Tally, anyRead bool, source Source) string {
 	if skipped.IsUnreadable {
 		return UnreadableHint
 	}
 
-	conversion := cmp.Or(ConversionHint(skipped), "kvsh reads numbers like 1200.5 and times like 2026-11-03")
+	conversion := cmp.Or(ConversionHint(skipped, source), "kvsh reads numbers like 1200.5 and times like 2026-11-03")
 	if !anyRead {
 		return conversion
 	}
@@ -267,33 +266,4 @@ func SkippedHint(name string, class field.Class, skipped field.Tally, anyRead bo
 		exclusion = name + " not in ?/*,??/*"
 	}
 	return conversion + "; to leave such values out, add -w " + quote.ForSh(exclusion)
-}
-
-// These match texts such as $1,200 or 12%, 1/31/2026, and 9:30.
-var (
-	amount      = search.Lazy(`^-?\$?\d{1,3}(,?\d{3})*(\.\d+)?%?$`)
-	slashedDate = search.Lazy(`^\d\d?/\d\d?/\d\d`)
-	timeOfDay   = search.Lazy(`^\d\d?:\d\d\b`)
-)
-
-// IsUnsortableTime reports whether the example of a tally is a date or time that does not sort
-// correctly as text, such as 01/31/26. See eval.UnsortableTime.
-func IsUnsortableTime(t field.Tally) bool { return eval.UnsortableTime().MatchString(t.Text) }
-
-// IsTimeOfDay reports whether the example of a tally is a time such as 9:30.
-func IsTimeOfDay(t field.Tally) bool { return timeOfDay().MatchString(t.Text) }
-
-// ConversionHint returns a hint on how to convert the values of a tally, if its example is a date
-// with slashes, a time of day or an amount. Otherwise it returns "".
-func ConversionHint(t field.Tally) string {
-	const recipe = `see "US dates, times and amounts" in "kvsh help queries"`
-	switch {
-	case slashedDate().MatchString(t.Text):
-		return "kvsh reads dates like 2026-01-31; to convert yours, " + recipe
-	case IsTimeOfDay(t):
-		return "conditions and values need the 24-hour form 09:00; to convert the values, " + recipe
-	case amount().MatchString(t.Text):
-		return "kvsh reads numbers like 1200.5; to convert yours, " + recipe
-	}
-	return ""
 }

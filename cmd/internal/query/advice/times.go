@@ -68,7 +68,7 @@ func SkippedJob(test *syntax.Test, o eval.Outcome, key string) Problem {
 	if o.Doubt == field.TextOrder {
 		var skipped field.Tally
 		skipped.Add(key, o.Value)
-		hint = cmp.Or(ConversionHint(skipped), hint)
+		hint = cmp.Or(ConversionHint(skipped, Database), hint)
 	}
 	return Problem{Text: "skipping jobs whose time would be compared as text, such as " + quote.Word(key), Hint: hint}.about(test)
 }
