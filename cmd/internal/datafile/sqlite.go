@@ -2,8 +2,6 @@ package datafile
 
 import (
 	"bufio"
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -30,23 +28,15 @@ func IsSQLite(name string) bool {
 }
 
 // SQLiteError rewords openErr, the error of opening a SQLite file (see IsSQLite) as a kvsh
-// database. Its hint is a command that pipes a table from sqlite3 into import.
-func SQLiteError(ctx context.Context, path string, openErr error) error {
-	// Import refuses a SQLite file with a suggestion that names a table, but only if it finds a
-	// table with a plain name in the first page of the file. Otherwise the hint has a placeholder.
-	advice := "to import a table into a new database, put its name in place of TABLE"
-	conversion := files.Suggestion{Convert: "sqlite3 -json %s 'select * from TABLE'", Flags: []string{"--number"}}
-	_, err := readSample(ctx, files.ImportOptions{Name: path})
-	if inputErr, ok := errors.AsType[*files.InputError](err); ok && len(inputErr.Suggestions) > 0 {
-		advice, conversion = "to import a table into a new database", inputErr.Suggestions[0]
-	}
-
+// database. Its hint is a command that imports a table into a new database.
+func SQLiteError(path string, openErr error) error {
+	conversion := files.SQLiteConversion(&files.ImportOptions{})
 	command := notice.Sh(slices.Concat([]string{"kvsh", unusedDatabaseFor(path), "import"}, conversion.Flags)...)
 	command.Source, _ = Conversion(conversion, path) // The output is JSON, whatever the name says.
 	return &exit.Error{
 		Err:  openErr,
 		Msg:  path + " is a SQLite database, which kvsh cannot open",
-		Hint: notice.Note(advice, command),
+		Hint: notice.Note(conversion.Text, command),
 	}
 }
 
