@@ -481,8 +481,8 @@ func (w *shellWord) addEscaped(text []byte, i int, quote byte) {
 	}
 }
 
-// logfmtLine matches a log line such as time=10:00 level=info.
-var logfmtLine = codec.LazyRegexp(`^\w+=[^\s']+ [a-z]\w*=`)
+// logfmtLine matches a log line such as time=10:00 level=info, but not the setting A="x y=1".
+var logfmtLine = codec.LazyRegexp(`^\w+=([^\s'"][^\s']*|"[^\s'"]*") [a-z]\w*=`)
 
 // StartsWithAssignment reports whether the first line after any comments is NAME=VALUE or declares a variable. A log line
 // does not count.
