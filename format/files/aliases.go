@@ -65,6 +65,8 @@ type InputError = codec.InputError
 //	Flags   []string // flags to add; --key or --number replaces any earlier --key and --number
 //	Convert string   // a shell command that converts the file, with %s for the file name
 //	File    string   // the file to import instead, if any
+//
+//	IsPartial bool // only a part of the input is imported, so no missing key may be deleted
 type Suggestion = codec.Suggestion
 
 // A Warning is about data that an import has left out or changed, or may have.
@@ -88,6 +90,9 @@ const (
 // RedisFiles opens the multi-part append-only file in dir (Redis's appendonlydir) as a single
 // stream: the base file followed by the incremental files, in manifest order.
 func RedisFiles(dir string) (io.ReadCloser, error) { return redisfile.OpenParts(dir) }
+
+// RedisPaths returns the paths of the files that RedisFiles reads, in order.
+func RedisPaths(dir string) ([]string, error) { return redisfile.PartPaths(dir) }
 
 // HasRedisFiles reports whether dir has the manifest that RedisFiles needs.
 func HasRedisFiles(dir string) bool { return redisfile.HasParts(dir) }

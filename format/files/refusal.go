@@ -84,8 +84,8 @@ func (m *Importer) testSuggestions(refusal *InputError) {
 	for _, s := range solutions {
 		suggestions = append(suggestions, s.Suggestion)
 	}
-	// Most conversions by other programs cannot be tested, so readers suggest only lossless
-	// conversions.
+	// Most conversions by other programs cannot be tested, so readers suggest only conversions
+	// that lose nothing, or that say what they leave out.
 	for _, s := range m.withoutRowNumbers(refusal.Suggestions) {
 		if !isTestable(s) {
 			suggestions = append(suggestions, s)

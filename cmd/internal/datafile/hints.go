@@ -134,7 +134,7 @@ func Conversion(s files.Suggestion, path string) (source string, formatFlags []s
 
 	template := s.Convert
 	program, _, _ := strings.Cut(template, " ")
-	needsPlainText := slices.Contains([]string{"awk", "jq", "python3", "sed"}, program)
+	needsPlainText := slices.Contains([]string{"awk", "head", "jq", "python3", "sed"}, program)
 	if needsPlainText && strings.EqualFold(extension, ".gz") {
 		// Turn "PROGRAM %s" or "PROGRAM < %s" into a filter that reads the output of gzip.
 		filter := strings.TrimSuffix(strings.TrimSuffix(template, " %s"), " <")

@@ -11,29 +11,17 @@ import (
 	"kvsh/engine/ospath"
 )
 
-// OpenParts opens the multi-part append-only file in dir (Redis's appendonlydir) as a single stream: the base file
-// followed by the incremental files, in manifest order. Each line of the manifest names a file and its type: b for the
-// base, i for an increment, and h for a history file that is no longer needed.
-//
-//	file appendonly.aof.2.base.rdb seq 2 type b
-//	file appendonly.aof.5.incr.aof seq 5 type i
+// OpenParts opens the multi-part append-only file in dir (Redis's appendonlydir) as a single stream.
 func OpenParts(dir string) (io.ReadCloser, error) {
-	manifest, err := os.ReadFile(redisManifest(dir))
+	paths, err := PartPaths(dir)
 	if err != nil {
 		return nil, err
 	}
 
 	all := &multiFile{}
 	var readers []io.Reader
-	for line := range bytes.Lines(manifest) {
-		// A file name may be quoted and contain spaces, so it ends at the last " seq ".
-		name, isFile := bytes.CutPrefix(line, []byte("file "))
-		i := bytes.LastIndex(name, []byte(" seq "))
-		if !isFile || i < 0 || bytes.Contains(name[i:], []byte(" type h")) {
-			continue
-		}
-
-		file, err := os.Open(ospath.Join(dir, filepath.Base(strings.Trim(string(name[:i]), `"`))))
+	for _, path := range paths {
+		file, err := os.Open(path)
 		if err != nil {
 			all.Close()
 			return nil, err
@@ -43,6 +31,30 @@ func OpenParts(dir string) (io.ReadCloser, error) {
 
 	all.Reader = io.MultiReader(readers...)
 	return all, nil
+}
+
+// PartPaths returns the parts of the append-only file in dir: the base file followed by the
+// incremental files, in manifest order. Each line of the manifest names a file and its type: b for
+// the base, i for an increment, and h for a history file that is no longer needed.
+//
+//	file appendonly.aof.2.base.rdb seq 2 type b
+//	file appendonly.aof.5.incr.aof seq 5 type i
+func PartPaths(dir string) (paths []string, err error) {
+	manifest, err := os.ReadFile(redisManifest(dir))
+	if err != nil {
+		return nil, err
+	}
+
+	for line := range bytes.Lines(manifest) {
+		// A file name may be quoted and contain spaces, so it ends at the last " seq ".
+		name, isFile := bytes.CutPrefix(line, []byte("file "))
+		i := bytes.LastIndex(name, []byte(" seq "))
+		if !isFile || i < 0 || bytes.Contains(name[i:], []byte(" type h")) {
+			continue
+		}
+		paths = append(paths, ospath.Join(dir, filepath.Base(strings.Trim(string(name[:i]), `"`))))
+	}
+	return paths, nil
 }
 
 // A multiFile reads several files as one stream, and closes them all.
