@@ -124,6 +124,37 @@ func (s *redisServer) appendOnlyFile() []byte {
 	return all
 }
 
+// Wherever an append-only file is cut, the suggested command keeps as much as redis-check-aof does.
+func TestCutAppendOnlyFile(t *testing.T) {
+	filetest.NeedPrograms(t, "a cut file is shortened as Redis shortens it", "redis-check-aof")
+	s := newRedis(t, t.TempDir(), "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", "yes")
+	preambleSize := len(s.appendOnlyFile())
+	s.pipe([]byte(filetest.RESP("SET a 1\nMULTI\nSET b 2\nSET c 3\nEXEC\nSET d 4")))
+	whole := s.appendOnlyFile()
+
+	path := filepath.Join(t.TempDir(), "cut.aof")
+	for size := preambleSize; size <= len(whole); size++ {
+		if err := os.WriteFile(path, whole[:size], 0o600); err != nil {
+			t.Fatal(err)
+		}
+		filetest.Run(t, []byte("y\n"), "redis-check-aof", "--fix", path)
+		fixed, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := ""
+		if len(fixed) < size {
+			want = fmt.Sprintf("head -c %d < %%s", len(fixed))
+		}
+
+		_, err = filetest.Imported(t, bytes.NewReader(whole[:size]), files.ImportOptions{})
+		if got := filetest.Ways(err); got != want {
+			t.Errorf("import of %d bytes = %v with %q, want %q", size, err, got, want)
+		}
+		filetest.MustImport(t, files.RESP, fixed)
+	}
+}
+
 // redisRecords are records with every encoding of strings, and expiries.
 func redisRecords(rnd *rand.Rand) []files.Record {
 	records := filetest.DistinctRecords(rnd, 300, 100)
