@@ -2,8 +2,10 @@ package recovery
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbpath"
@@ -12,6 +14,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/userfile"
 	"kvsh/engine/ospath"
+	"kvsh/format/secret"
 )
 
 // A directory of encrypted backups is often mirrored to a place that the user does not trust. This
@@ -66,4 +69,32 @@ func withoutReplacedKeys(ctx context.Context, s *session.Session, recipients bac
 	}
 	s.Note("--encrypt-to names a key that rekey --new-key has replaced, so your current key is used instead")
 	return append(slices.DeleteFunc(recipients, source.HasReplaced), current...), nil
+}
+
+// checkSameKind returns an error if some recipients are post-quantum and others classic. age refuses
+// such a mix, because the classic key would undo the protection of the others. names has the
+// recipientName of each recipient.
+func checkSameKind(recipients backups.Recipients, names []string) error {
+	var classic, postQuantum []string
+	for i, recipient := range recipients {
+		if secret.IsPostQuantum(recipient) {
+			postQuantum = append(postQuantum, names[i])
+		} else {
+			classic = append(classic, names[i])
+		}
+	}
+	if len(classic) == 0 || len(postQuantum) == 0 {
+		return nil
+	}
+	return exit.Usagef("--encrypt-to: age cannot mix classic keys (%s) with post-quantum keys (%s)",
+		strings.Join(classic, ", "), strings.Join(postQuantum, ", ")).
+		WithHint("use keys of one kind: age-keygen -pq=false makes a classic key, and age-keygen -pq a post-quantum one")
+}
+
+// recipientName returns a short name for a recipient that came from a value of --encrypt-to.
+func recipientName(value string, recipient any) string {
+	if value == backups.OwnKey {
+		return value
+	}
+	return fmt.Sprintf("%.16s…", recipient)
 }

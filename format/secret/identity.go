@@ -159,6 +159,13 @@ func Recipient(identity age.Identity) (age.Recipient, error) {
 	return nil, fmt.Errorf("cannot encrypt to an identity of type %T", identity)
 }
 
+// IsPostQuantum reports whether a public key is post-quantum (age1pq1…), as age-keygen makes them by
+// default since age 1.4.
+func IsPostQuantum(recipient age.Recipient) bool {
+	_, isHybrid := recipient.(*age.HybridRecipient)
+	return isHybrid
+}
+
 // NewIdentity generates an X25519 key, which every version of the age program can use.
 func NewIdentity() (*age.X25519Identity, error) {
 	//lint:ignore SA1019 A post-quantum key needs age 1.3, and adds more than a kilobyte to every secret.

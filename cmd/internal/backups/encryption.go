@@ -272,15 +272,6 @@ func ParseRecipients(text string) (Recipients, error) {
 	return recipients, nil
 }
 
-// Check returns an error if age cannot encrypt one file to all of the recipients.
-func (r Recipients) Check() error {
-	if len(r) == 0 {
-		return nil
-	}
-	_, err := age.Encrypt(io.Discard, r...)
-	return err
-}
-
 // Digest identifies the set of keys, regardless of their order and of duplicates. It is "" if there
 // are none.
 func (r Recipients) Digest() string {

@@ -196,7 +196,7 @@ func TestPostQuantumRecipients(t *testing.T) {
 		t.Errorf("Verify() = %v", err)
 	}
 	classic, _ := newKey(t)
-	if err := append(to, classic...).Check(); err == nil {
-		t.Error("Check() of post-quantum and classic keys = nil, want an error")
+	if _, err := age.Encrypt(io.Discard, &metadataRecipient{Recipient: to[0]}, classic[0]); err == nil {
+		t.Error("Encrypt() to post-quantum and classic keys = nil, want an error")
 	}
 }
