@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // The main rows use orders with six fields. The field id is the key, and the other five make a JSON value of about 100 bytes.
@@ -72,5 +73,19 @@ func (b *bench) ordersCSV() string {
 	return b.file("orders.csv", "id,customer,city,total,items,note\n", b.values, func(w io.Writer, i int) {
 		o := newOrder(b.shuffled(i))
 		fmt.Fprintf(w, "%s,%s,%s,%s,%d,%s\n", o.id, o.customer, o.city, o.total, o.items, o.note)
+	})
+}
+
+// ordersInGerman returns orders as a German spreadsheet saves them, with a date in place of the city.
+func (b *bench) ordersInGerman() string {
+	return b.file("orders-de.csv", "id;customer;sold;total;items;note\n", b.values, func(w io.Writer, i int) {
+		n := b.shuffled(i)
+		o := newOrder(n)
+		total := fmt.Sprintf("%d,%02d", n%997, n%100)
+		if thousands := n % 23; thousands > 0 {
+			total = fmt.Sprintf("%d.%03d,%02d", thousands, n%997, n%100)
+		}
+		sold := time.Date(2020, 1, 1+n%2500, 0, 0, 0, 0, time.UTC).Format("02.01.2006")
+		fmt.Fprintf(w, "%s;%s;%s;%s;%d;%s\n", o.id, o.customer, sold, total, o.items, o.note)
 	})
 }

@@ -50,6 +50,7 @@ var extraRows = []namedRow{
 	{"script-mixed", func(b *bench) error { return b.script("mixed writes", mixedLine, 0.2) }},
 	{"script-reads", func(b *bench) error { return b.script("sets, each with a get,", setAndGetLines, 0.2) }},
 	{"import-jsonl", (*bench).importJSON},
+	{"import-notation", (*bench).importNotation},
 	{"start", (*bench).start},
 	{"small-import", (*bench).smallImport},
 	{"past-log", (*bench).logAfterRebuild},

@@ -208,13 +208,24 @@ func (b *bench) importCSV() error {
 	return b.measure(r)
 }
 
+// importNotation imports a table from a German spreadsheet. DuckDB reads no thousands separators,
+// so its query removes them.
+func (b *bench) importNotation() error {
+	const columns = "{id: 'text', customer: 'text', sold: 'date', total: 'text', items: 'integer', note: 'text'}"
+	r := b.importRow("CSV with `--decimal` and `--dates`", b.ordersInGerman, func() string {
+		return fmt.Sprintf("(select * replace (replace(replace(total, '.', ''), ',', '.') as total) from "+
+			"read_csv('%s', header=true, auto_detect=false, delim=';', dateformat='%%d.%%m.%%Y', columns=%s))", b.ordersInGerman(), columns)
+	}, "--decimal", ",", "--dates", "dmy")
+	return b.measure(r)
+}
+
 func (b *bench) importJSON() error {
 	return b.measure(b.importRow("JSON lines", b.ordersJSON, b.duckDBJSON))
 }
 
 // importRow compares with DuckDB twice. With a primary key it can look up an order, as kvsh can. Without one it only
 // stores the columns.
-func (b *bench) importRow(format string, file, tableFunction func() string) row {
+func (b *bench) importRow(format string, file, tableFunction func() string, flags ...string) row {
 	duck := func(name, columns string) peer {
 		return peer{name, func() job {
 			path := b.temp("import.duckdb")
@@ -226,7 +237,7 @@ func (b *bench) importRow(format string, file, tableFunction func() string) row 
 		title: "`import --key` of " + format,
 		kvsh: func(k *binary) job {
 			path := b.temp("import.kv")
-			return b.creating(path, k.command(path, "import", "--key", "id", file()), sumItems(k, path))
+			return b.creating(path, k.command(path, append([]string{"import", "--key", "id", file()}, flags...)...), sumItems(k, path))
 		},
 		peers:  []peer{duck("DuckDB", orderColumns), duck("DuckDB without an index", strings.Replace(orderColumns, " primary key", "", 1))},
 		limits: []limit{{1, "DuckDB"}, {0, "DuckDB without an index"}},
