@@ -3,6 +3,21 @@ package main
 // importMutants weaken the checks that keep an import from losing, leaking or doubling data.
 var importMutants = []mutant{
 	{
+		name: "import: one misfit keeps a column as it is", promise: "versions and addresses are not taken for amounts", file: "format/files/internal/notation/columns.go",
+		old: "t.fits > 0 && t.misfits == 0", new: "t.fits > 0",
+		tests: "^TestLateMisfit$",
+	},
+	{
+		name: "import: the opposite notation is refused", promise: "days and months are not swapped", file: "format/files/internal/notation/columns.go",
+		old: "case candidate.provesOpposite() &&", new: "case false &&",
+		tests: "^TestColumns$",
+	},
+	{
+		name: "import: undefined bytes are refused", promise: "no character is replaced in silence", file: "format/charset/charset.go",
+		old: "if i < 0 {", new: "if true {",
+		tests: "^TestInvalidBytesAreNotReplaced$",
+	},
+	{
 		name: "import: a first import refuses to lose rows", promise: "a wrong --key drops no row", file: "cmd/internal/importer/loss.go",
 		old: "if !r.losesData() || !hasRows", new: "if true || !r.losesData() || !hasRows",
 		tests: "^TestScripts$/^import_first$",

@@ -21,17 +21,29 @@ const (
 	DataFile        // a file such as a CSV, which the query itself imports
 )
 
-// These match texts such as 1/31/26, 31.01.2026, 9:30 and 12%.
+// These match texts such as 1/31/26, 31.01.2026, 31-Jan-26, Jan 31, 2026, 2026/1/31 and 9:30.
 var (
-	slashedDate = search.Lazy(`^\d\d?/\d\d?/\d\d`)
-	dottedDate  = search.Lazy(`^\d\d?[.-]\d\d?[.-](19|20)\d\d\b`)
+	slashedDate = search.Lazy(`^(\d\d?/\d\d?/\d\d|\d{4}/\d\d?/\d)`)
+	dottedDate  = search.Lazy(`^\d\d?([.-]\d\d?[.-]|\. \d\d?\. )(19|20)\d\d\b`)
+	namedDate   = search.Lazy(`^(\d\d?[ -]` + monthName + `[ -]|` + monthName + `\.? \d\d?,? )\d\d`)
 	timeOfDay   = search.Lazy(`^\d\d?:\d\d\b`)
-	percentage  = search.Lazy(`^-?\$?\d[\d,]*(\.\d+)?%$`)
 )
 
-// amount matches texts such as $5, (1,200.50), 1.200,50 €, 1 200,50 and 1'200.50, but also a plain
-// number and some IP addresses.
-var amount = search.Lazy(`^[-+(\p{Sc}\pZ]*\d+([,.'’\pZ]\d{3})*([.,]\d+)?[)\p{Sc}\pZ]*$`)
+const monthName = `(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*`
+
+// amount splits a text such as (1,200.50), 1.200,50 € or EUR 1 200 into the units before and after
+// its figure. It also matches a plain number and some IP addresses.
+var amount = search.Lazy(`^[-−+(]?(\D*?)[-\pZ]*\d+(?:[,.'’\pZ]\d{3})*(?:[.,]\d+)?[-\pZ]*(\D*?)\)?$`)
+
+// isAmount reports whether --decimal is likely to convert a text.
+func isAmount(text string) bool {
+	match := amount().FindStringSubmatch(text)
+	if match == nil {
+		return false
+	}
+	unit := match[1] + match[2]
+	return unit == "" || unit == "%" || field.IsCurrency([]byte(unit))
+}
 
 // IPAddress matches an IPv4 address, which is neither an amount nor a version.
 var IPAddress = search.Lazy(`^\d{1,3}(\.\d{1,3}){3}$`)
@@ -46,21 +58,19 @@ func IsUnsortableTime(t field.Tally) bool { return eval.UnsortableTime().MatchSt
 // IsTimeOfDay reports whether the example of a tally is a time such as 9:30.
 func IsTimeOfDay(t field.Tally) bool { return timeOfDay().MatchString(exampleOf(t)) }
 
-// ConversionHint returns a hint on how to convert the values of a tally, if its example is a date
-// that ends in its year, a time of day, an amount or a percentage. Otherwise it returns "".
+// ConversionHint returns a hint on how to convert the values of a tally, if its example is a date,
+// a time of day or an amount. Otherwise it returns "".
 func ConversionHint(t field.Tally, source Source) string {
 	text := exampleOf(t)
 	switch {
 	case classOf(text) != field.TextClass, IPAddress().MatchString(text):
 		return ""
-	case slashedDate().MatchString(text), dottedDate().MatchString(text):
+	case slashedDate().MatchString(text), dottedDate().MatchString(text), namedDate().MatchString(text):
 		return source.flagHint("--dates mdy (3/15/2026) or --dates dmy (15/3/2026)")
-	case amount().MatchString(text):
+	case isAmount(text):
 		return source.flagHint("--decimal . (1,200.50) or --decimal , (1.200,50)")
 	case IsTimeOfDay(t):
 		return "conditions and values need the 24-hour form 09:00, or the form 9:00 AM, without a zone"
-	case percentage().MatchString(text):
-		return "kvsh reads numbers like 12.5, without a percent sign"
 	}
 	return ""
 }

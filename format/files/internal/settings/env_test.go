@@ -57,8 +57,9 @@ func TestEnvExportReadsBack(t *testing.T) {
 	search.Run(t, func(t *testing.T, r *rand.Rand) {
 		want := randomSettings(r)
 		file := filetest.Exported(t, files.Env, want)
-		if d := filetest.Differ(filetest.MustImport(t, files.Env, file), want); d != "" {
-			t.Errorf("import: %s", d)
+		got, err := filetest.Imported(t, bytes.NewReader(file), files.ImportOptions{Format: files.Env, Encoding: "bytes"})
+		if d := filetest.Differ(got, want); d != "" || err != nil {
+			t.Errorf("import: %s, %v", d, err)
 		}
 
 		script := bytes.Clone(file)
