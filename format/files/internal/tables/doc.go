@@ -2,10 +2,11 @@
 //
 // A table does not declare how it was written, so a Reader infers that in steps:
 //
-//	dialect.go  the separator
-//	quoting.go  the meaning of quotes and backslashes
-//	header.go   the header, and any titles above it
-//	columns.go  the columns that supply the key and the value
+//	dialect.go   the separator
+//	lined_up.go  whether the spaces around the cells are data
+//	quoting.go   the meaning of quotes and backslashes
+//	header.go    the header, and any titles above it
+//	columns.go   the columns that supply the key and the value
 //
 // It then splits each row (parser.go), converts it to a record (record.go), and finally reports
 // what it has assumed (report.go).

@@ -28,6 +28,7 @@ type dialect struct {
 	quotes      bool // "a ""b""" is a "b"
 	backslashes bool // \t is a tab, \\ is a backslash and \N is NULL
 	skipSpaces  bool // spaces after a separator are not part of the field
+	trimsSpaces bool // with skipSpaces: nor are any other spaces around a field; see lined_up.go
 	skipsTabs   bool // tabs after a closing quote are ignored
 }
 
@@ -117,7 +118,7 @@ func (r *row) split(text []byte) (size int, isFinal bool, fault *syntaxError) {
 		if len(r.fields) == maxColumns {
 			return 0, true, &syntaxError{fmt.Sprintf("more than %d columns", maxColumns), pos}
 		}
-		if r.skipSpaces && len(r.fields) > 0 {
+		if r.skipSpaces && (len(r.fields) > 0 || r.trimsSpaces) {
 			pos = skipAll(text[:lineEnd], pos, ' ')
 		}
 		r.starts = append(r.starts, pos)
@@ -134,6 +135,9 @@ func (r *row) split(text []byte) (size int, isFinal bool, fault *syntaxError) {
 			if pos > lineEnd {
 				lineEnd = r.find(text, pos, '\n')
 			}
+			if r.trimsSpaces {
+				pos = skipAll(text[:lineEnd], pos, ' ')
+			}
 			if r.skipsTabs {
 				pos = skipAll(text[:lineEnd], pos, '\t')
 			}
@@ -145,6 +149,9 @@ func (r *row) split(text []byte) (size int, isFinal bool, fault *syntaxError) {
 			field, isValid := text[pos:fieldEnd], true
 			if fieldEnd == lineEnd {
 				field = bytes.TrimRight(field, "\r")
+			}
+			if r.trimsSpaces {
+				field = bytes.TrimRight(field, " ")
 			}
 			if r.backslashes && bytes.IndexByte(field, '\\') >= 0 {
 				field, isValid = r.unescape(field)

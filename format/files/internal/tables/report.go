@@ -186,6 +186,9 @@ func (t *Reader) describe() {
 		t.Report.Guess("lines stored as rows although they look like Redis commands (see --format)")
 	}
 	t.Report.Assume(t.separatorName())
+	if t.trimsSpaces {
+		t.Report.Assume("lined up with spaces")
+	}
 	if t.header.exists() {
 		t.describeHeader()
 	} else {
