@@ -49,8 +49,8 @@ const (
 // judgeRow decides whether the row at offset at in the window (the buffered input) is a record or a
 // header. The majority of votes decides, and a tie makes the row a record.
 //
-// If no column votes, the row is a header, with one exception. In a two-column TSV file whose
-// fields the options do not select, it is a record unless its first cell is a name such as id.
+// If no column votes, the row is a header, with one exception. In two columns that list -v may have
+// printed, it is a record unless its first cell is a name such as id.
 func (t *Reader) judgeRow(at int) rowVerdict {
 	shapes, firstCell := t.sampleShapes(at)
 
@@ -78,13 +78,20 @@ func (t *Reader) judgeRow(at int) rowVerdict {
 
 	isRecord := forRecord >= forHeader
 	if forRecord+forHeader == 0 {
-		mayBePair := len(shapes) == 2 && t.separator == '\t' && !t.Opt.SelectsFields()
-		isRecord = mayBePair && !codec.IsIDName(firstCell)
+		isRecord = len(shapes) == 2 && t.mayBeReorderedListing() && !codec.IsIDName(firstCell)
 	}
 	if isRecord {
 		return likelyRecord
 	}
 	return headerVerdict
+}
+
+// mayBeReorderedListing reports whether the table may be the output of list -v in another order
+// than that of its keys. Nothing in the text tells such a listing from a table with a header. So
+// input counts as a table if it is named as one, or lacks the LF line endings of a listing.
+func (t *Reader) mayBeReorderedListing() bool {
+	hasCR := t.EndsInCR || bytes.Contains(t.sampleText(), []byte("\r\n"))
+	return t.separator == '\t' && !t.Opt.SelectsFields() && !t.IsNamedTable && !hasCR
 }
 
 // columnShapes are the shapes in one column of a sample.
