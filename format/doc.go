@@ -21,8 +21,8 @@
 // The modes pretty, vertical, jsonl, json, tsv and kvsh, and the functions Quote, Word and Safe,
 // protect the terminal from the data. They escape control bytes, escape sequences, invalid UTF-8
 // and runes that reorder or hide text. (A single value in mode pretty keeps its lines and tabs; see
-// WriteValue.) The only escape sequences that the package adds are colours, and only if
-// Options.Color is set.
+// WriteValue. Mode tsv keeps invisible runes such as the soft hyphen; see AppendTSV.) The only
+// escape sequences that the package adds are colours, and only if Options.Color is set.
 //
 // Any number of rows can be written in bounded memory. A mode that must see data before it begins,
 // to align it, holds only a bounded sample of rows.

@@ -35,16 +35,7 @@ func (e *lineRows) begin(dst []byte, _ [][]cell) []byte {
 	}
 
 	for i, c := range e.cols {
-		name := AppendTSV(nil, []byte(c.Name))
-		if len(bytes.TrimSpace(name)) < len(name) {
-			// An importer would trim the spaces around the name.
-			name = escapeSpaces(name)
-		}
-		if bytes.HasPrefix(name, []byte{'"'}) {
-			// An importer would conclude that every cell of the table is quoted.
-			name = append([]byte(`\x22`), name[1:]...)
-		}
-		dst = append(dst, name...)
+		dst = AppendTSVName(dst, []byte(c.Name))
 		dst = e.appendAfter(dst, i)
 	}
 	return dst
@@ -81,7 +72,7 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 		case e.header && len(c.b) > 0 && ((i == 0 && looksLikeHeader(e.cols, cells)) || looksQuoted(c.b)):
 			// Escape the first byte, so that the row is not taken for a repeated header, nor the
 			// cell for a quoted one.
-			dst = AppendTSV(fmt.Appendf(dst, `\x%02x`, c.b[0]), c.b[1:])
+			dst = AppendTSV(AppendHexEscapes(dst, c.b[:1]), c.b[1:])
 		case e.header && len(cells) == 1 && len(bytes.TrimSpace(c.b)) == 0:
 			// An importer would skip a line of only spaces.
 			dst = append(dst, escapeSpaces(AppendTSV(nil, c.b))...)
@@ -111,18 +102,55 @@ func (e *lineRows) passesForHeader(cells []cell) bool {
 // uses CSV quoting.
 func looksQuoted(b []byte) bool { return b[0] == '"' && bytes.Contains(b[1:], []byte(`""`)) }
 
-// AppendTSV appends b as a field of TSV, which is printable text on one line. It writes \t, \n, \r,
-// \0 and \\ for those bytes. It writes \xHH for other control bytes, for bytes that are not UTF-8,
-// and for each byte of a rune that does not print. Unicode's spaces, such as the no-break space,
-// stay as they are.
+// AppendTSV appends b as a field of TSV, which is text on one line. It writes \t, \n, \r, \0 and \\
+// for those bytes. It writes \xHH for bytes that are not UTF-8, for each byte of the other runes in
+// isEscapedInTSV, and for a byte order mark at the start of b, which a reader would strip from the
+// first field of a file.
 func AppendTSV(dst, b []byte) []byte {
+	const byteOrderMark = "\ufeff"
+	if rest, ok := bytes.CutPrefix(b, []byte(byteOrderMark)); ok {
+		dst, b = AppendHexEscapes(dst, []byte(byteOrderMark)), rest
+	}
+
 	return words.Escape(dst, b, 0, '\\', func(dst, character []byte) []byte {
-		r, _ := utf8.DecodeRune(character)
-		if isSpace(r) {
+		r, size := utf8.DecodeRune(character)
+		if size > 1 && !isEscapedInTSV(r) {
 			return append(dst, character...)
 		}
 		return appendEscapedBytes(dst, character)
 	})
+}
+
+// isEscapedInTSV reports whether r is a control, ends a line, or changes the direction of the text
+// that follows. The ranges are spelled out so that the output does not change with Go's version of
+// Unicode.
+func isEscapedInTSV(r rune) bool {
+	isControl := r < ' ' || (0x7f <= r && r <= 0x9f)
+	isLineSeparator := r == 0x2028 || r == 0x2029
+	isBidirectional := (0x202a <= r && r <= 0x202e) || (0x2066 <= r && r <= 0x2069)
+	return isControl || isLineSeparator || isBidirectional
+}
+
+// AppendTSVName is like AppendTSV for the name of a column.
+func AppendTSVName(dst, name []byte) []byte {
+	field := AppendTSV(nil, name)
+	if len(bytes.TrimSpace(field)) < len(field) {
+		// An importer would trim the spaces around the name.
+		field = escapeSpaces(field)
+	}
+	if bytes.HasPrefix(field, []byte{'"'}) {
+		// An importer would conclude that every cell of the table is quoted.
+		dst, field = AppendHexEscapes(dst, field[:1]), field[1:]
+	}
+	return append(dst, field...)
+}
+
+// AppendHexEscapes appends each byte of b as \xHH.
+func AppendHexEscapes(dst, b []byte) []byte {
+	for _, c := range b {
+		dst = fmt.Appendf(dst, `\x%02x`, c)
+	}
+	return dst
 }
 
 // isSpace reports whether r is a space of any width. A tab or a line separator is not.
