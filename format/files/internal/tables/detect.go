@@ -58,8 +58,8 @@ func isEscapedPair(line []byte) bool {
 }
 
 // escapesMore reports whether line differs from ours, which is the same line as this release
-// escapes it, only by writing more non-ASCII bytes as \xHH. A release with older Unicode tables
-// does that. Releases up to 1.10 also escape Unicode's spaces.
+// escapes it, only by writing more non-ASCII bytes as \xHH. Earlier releases do that for runes
+// that do not print, and up to 1.10 for Unicode's spaces.
 func escapesMore(line, ours []byte) bool {
 	for _, c := range ours {
 		rest, ok := bytes.CutPrefix(line, []byte{c})

@@ -19,13 +19,12 @@ import (
 // No reader can be right about both, so the writer has to avoid such bytes.
 
 // A Guard is a writer that sits between a table export and its destination, and checks that import
-// can read the table back. It holds back the head of the table, which is the header and the rows
-// from which import detects the dialect, and imports it as a test:
+// can read the table back. It signs TSV; see signature.go. It holds back the head of the table, which
+// is the header and the rows from which import detects the dialect, and imports it as a test:
 //
 //   - If import finds the exported cells, at once or with flags that its error suggests, the guard
-//     keeps the exporter's quoting, except for the one quote that quotedRuns may escape in TSV.
-//     But a CSV table of one column gets quotes if they make the flags needless.
-//   - Otherwise it writes the same cells with more quoting; see requoter.
+//     keeps the quoting. But a CSV table of one column gets quotes if they make the flags needless.
+//   - Otherwise it writes the cells of CSV with more quoting; see requoter.
 //   - If that does not help either, it writes the table as in the first case, and Misreading
 //     reports the problem.
 //
@@ -39,10 +38,9 @@ type Guard struct {
 
 	// These fields track the progress through the table.
 	phase    guardPhase
-	held     []byte     // text that has not been written yet
-	header   []byte     // the first row as the exporter wrote it
-	runs     quotedRuns // used for TSV that is not requoted
-	requoter *requoter  // used in the phase requoting
+	held     []byte    // text that has not been written yet
+	isProven bool      // a line of TSV has shown that backslashes are escapes
+	requoter *requoter // used in the phase requoting
 
 	// These fields hold the result.
 	misreading  *Misreading
@@ -57,13 +55,7 @@ const (
 	// phases.
 	awaitingHead guardPhase = iota
 
-	// awaitingQuoting is like passing, for TSV of one column that has had no escape or leading
-	// quote yet. Import chooses the quoting style at the first such row, so the guard tests that
-	// row too.
-	awaitingQuoting
-
-	// passing means that rows are written as they are, except for the one quote that quotedRuns may
-	// escape.
+	// passing means that rows keep their quoting.
 	passing
 
 	// requoting means that all rows are written with more quoting.
@@ -125,7 +117,7 @@ func (g *Guard) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 
-	_, err := g.w.Write(g.process(g.held[:end], false))
+	_, err := g.w.Write(g.process(g.held[:end]))
 	g.held = append(g.held[:0], g.held[end:]...)
 	return len(p), err
 }
@@ -138,7 +130,7 @@ func (g *Guard) Close() error {
 
 	// An export that has failed may end inside a row.
 	end := g.endOfRows(g.held)
-	text := slices.Concat(g.process(g.held[:end], true), g.held[end:])
+	text := slices.Concat(g.process(g.held[:end]), g.held[end:])
 	g.held = nil
 	_, err := g.w.Write(text)
 	return err
@@ -162,33 +154,48 @@ func (g *Guard) endOfRows(text []byte) int {
 	return end
 }
 
-// process takes the next complete rows, and returns the text to write for them. isLast says that no
-// rows follow.
-func (g *Guard) process(rows []byte, isLast bool) (text []byte) {
-	switch {
-	case len(rows) == 0:
+// process takes the next complete rows, and returns the text to write for them.
+func (g *Guard) process(rows []byte) []byte {
+	if len(rows) == 0 {
 		return nil
-	case g.phase == awaitingHead:
-		text, g.phase = g.processHead(rows, isLast)
-		return text
-	case g.phase == requoting:
-		return g.requoter.requote(rows)
-	case !g.isTSV:
-		return rows
+	}
+	if g.isTSV && !g.isProven && dependsOnTSVStyle(rows) {
+		rows, g.isProven = g.proveEscapes(rows), true
 	}
 
-	text = g.runs.breakJoin(rows)
-	if g.phase == awaitingQuoting && hasQuoting(rows) {
-		g.checkLateRows(rows, text)
-		g.phase = passing
+	switch g.phase {
+	case awaitingHead:
+		rows, g.phase = g.processHead(rows)
+	case requoting:
+		rows = g.requoter.requote(rows)
 	}
-	return text
+	return rows
+}
+
+// proveEscapes signs the first of the rows that depends on the quoting style, unless it has a proof
+// of its own, as C:\\temp has. In a table of one column, only a signature tells TSV from CSV.
+func (g *Guard) proveEscapes(rows []byte) []byte {
+	r := row{dialect: g.dialect}
+	at := 0
+	for line := range bytes.Lines(rows) {
+		if !dependsOnTSVStyle(line) {
+			at += len(line)
+			continue
+		}
+
+		_, _, fault := r.split(line)
+		hasProof := r.isSigned(line) || (len(r.fields) > 1 && r.provesDialect(line))
+		if fault != nil || hasProof {
+			break
+		}
+		return slices.Concat(rows[:at], signedLine(r.fields), rows[at+len(line):])
+	}
+	return rows
 }
 
 // processHead reads back the head of the table. It returns the text to write for it, and the phase
 // for the remaining rows.
-func (g *Guard) processHead(head []byte, isWholeTable bool) (text []byte, next guardPhase) {
-	g.header = bytes.Clone(g.headerOf(head))
+func (g *Guard) processHead(head []byte) (text []byte, next guardPhase) {
 	want, hasEmptyRow := g.cellsOf(head)
 	g.hasEmptyRow = hasEmptyRow
 	hasRecords := len(want) > 1
@@ -196,54 +203,29 @@ func (g *Guard) processHead(head []byte, isWholeTable bool) (text []byte, next g
 		return head, passing
 	}
 
-	// First try the rows as the exporter wrote them.
-	text = head
-	if g.isTSV && !isWholeTable {
-		// The head alone cannot show whether a later quote would make import join lines.
-		text = g.runs.breakJoin(head)
-	}
-	outcome := g.readBack(text, want)
-	isQuotingUndecided := g.isTSV && len(want[0]) == 1 && !hasQuoting(head)
-	if outcome == ReturnsAtOnce && isQuotingUndecided {
-		return text, awaitingQuoting
-	}
+	// First try the rows as they are.
+	outcome := g.readBack(head, want)
 	mayNeedQuotes := outcome == returnsByHint && len(want[0]) == 1 && !g.isTSV
 	if !outcome.isMisread() && !mayNeedQuotes {
-		return text, passing
+		return head, passing
 	}
 
-	// Then try them with more quoting.
-	q := newRequoter(g.dialect, g.header, g.isSheet)
-	requoted := slices.Concat(q.newHeader, q.requote(head[len(g.header):]))
-	if mayNeedQuotes && g.readBack(requoted, want) != ReturnsAtOnce {
-		return text, passing
+	// Then try CSV with more quoting.
+	if !g.isTSV {
+		header := bytes.Clone(g.headerOf(head))
+		q := newRequoter(g.dialect, header, g.isSheet)
+		requoted := slices.Concat(q.newHeader, q.requote(head[len(header):]))
+		if mayNeedQuotes && g.readBack(requoted, want) != ReturnsAtOnce {
+			return head, passing
+		}
+		if !g.readBack(requoted, want).isMisread() {
+			g.requoter = q
+			return requoted, requoting
+		}
 	}
-	if !g.readBack(requoted, want).isMisread() {
-		g.requoter = q
-		return requoted, requoting
-	}
 
-	g.misreading = g.describeMisreading(text, want, outcome)
-	return text, passing
-}
-
-// checkLateRows tests rows from beyond the head, as if they directly followed the header. exported
-// is the rows as the exporter wrote them, which gives the expected cells. written is the same rows
-// as the guard will write them.
-func (g *Guard) checkLateRows(exported, written []byte) {
-	want, hasEmptyRow := g.cellsOf(slices.Concat(g.header, exported))
-	g.hasEmptyRow = g.hasEmptyRow || hasEmptyRow
-
-	table := slices.Concat(g.header, written)
-	outcome := g.readBack(table, want)
-	if outcome.isMisread() {
-		g.misreading = g.describeMisreading(table, want, outcome)
-	}
-}
-
-// hasQuoting reports whether lines of TSV have an escape, or begin with a quote.
-func hasQuoting(lines []byte) bool {
-	return lines[0] == '"' || bytes.Contains(lines, []byte("\n\"")) || bytes.IndexByte(lines, '\\') >= 0
+	g.misreading = g.describeMisreading(head, want, outcome)
+	return head, passing
 }
 
 // readBack imports text twice, with its format given by an option and by a file name. It compares

@@ -11,10 +11,7 @@ import (
 )
 
 func TestTableGuard(t *testing.T) {
-	const (
-		tsvFlags = "--separator tab --quotes backslash --header 1"
-		sheet    = codec.ByteOrderMark + "'"
-	)
+	const sheet = codec.ByteOrderMark + "'"
 	// Each of these is longer than the head.
 	pairs, words := strings.Repeat("a\tplain text\n", 30_000), strings.Repeat("plain text\n", 30_000)
 	bars, notes := strings.Repeat("red|green\n", 30_000), strings.Repeat("\"two\n|lines\"\n", 30_000)
@@ -24,9 +21,8 @@ func TestTableGuard(t *testing.T) {
 		input, want string // want is empty if the table must not change
 		misreading  string
 	}{
-		{name: "ordinary quotes", format: files.TSV, input: "n\ttext\na\t\"Heroes\"\nb\t12\" single\nc\t[\"\"]\n"},
-		{name: "ditto marks need only a hint", format: files.TSV, input: "n\ttext\na\t\"\nb\t\"\nc\tC:\\\\temp\n"},
-		{name: "quotes that join nothing", format: files.TSV, input: "n\ttext\na\t\"open\nb\t12\"\" long\n"},
+		{name: "quotes inside cells", format: files.TSV, input: "n\ttext\nb\t12\" single\nc\t[\"\"]\n"},
+		{name: "a path proves the escapes", format: files.TSV, input: "n\ttext\na\tC:\\\\temp\nb\t\"\nc\t\"\n"},
 		{name: "a bar in a name", format: files.CSV, input: "n,a|b\n1,x\n2,y\n"},
 		{name: "commas need only a hint", format: files.TSV, input: "size\n1,200\n3,400\n"},
 		{name: "no rows", format: files.CSV, input: "a|b,c\n"},
@@ -39,12 +35,12 @@ func TestTableGuard(t *testing.T) {
 		{
 			name: "a join that begins in the head", format: files.TSV,
 			input: "n\ttext\na\t\"open\n" + pairs + "b\t1\"\"\nc\tend\"\n",
-			want:  "n\ttext\na\t\"open\n" + pairs + "b\t1\"\\x22\nc\tend\"\n",
+			want:  "n\ttext\na\t\\x22open\n" + pairs + "b\t1\"\"\nc\tend\"\n",
 		},
 		{
 			name: "a join after the head", format: files.TSV,
 			input: "n\ttext\n" + pairs + "a\t\"open\n" + pairs + "b\t\"\"\nc\tend\"\n",
-			want:  "n\ttext\n" + pairs + "a\t\"open\n" + pairs + "b\t\"\\x22\nc\tend\"\n",
+			want:  "n\ttext\n" + pairs + "a\t\\x22open\n" + pairs + "b\t\"\"\nc\tend\"\n",
 		},
 		{
 			name: "a stray quote makes the comma win", format: files.TSV,
@@ -63,10 +59,14 @@ func TestTableGuard(t *testing.T) {
 			want:  "\"a|b\"\n" + strings.ReplaceAll(bars, "red|green", `"red|green"`) + "a|b\n",
 		},
 
-		{name: "an escape in one column", format: files.TSV, input: "path\nC:\\\\temp\n", misreading: "aloud " + tsvFlags},
-		{name: "a late escape in one column", format: files.TSV, input: "path\n" + words + "C:\\\\temp\n", misreading: "aloud " + tsvFlags},
-		{name: "quotes in one column", format: files.TSV, input: "song\n\"Heroes\"\n", misreading: "silently " + tsvFlags},
-		{name: "late quotes in one column", format: files.TSV, input: "song\n" + words + "\"Heroes\"\n", misreading: "silently " + tsvFlags},
+		{name: "an escape in one column", format: files.TSV, input: "path\nC:\\\\temp\n", want: "path\nC:\\x5ctemp\n"},
+		{name: "late quotes in one column", format: files.TSV, input: "song\n" + words + "\"Heroes\"\n", want: "song\n" + words + "\\x22Heroes\"\n"},
+
+		{
+			name: "one column that reads as two", format: files.TSV, input: "a,b\nx,y\n",
+			misreading: "silently --separator tab --quotes backslash --header 1",
+		},
+		{name: "a border", format: files.TSV, input: "line\n--+--\n", misreading: "aloud "},
 		{name: "the mark of a sheet", format: files.CSV, input: "'90s,n\nLow,1\n", misreading: "silently "},
 		{name: "an empty row", format: files.CSV, input: "a,b\nx,y\n,\n", misreading: "aloud "},
 	} {

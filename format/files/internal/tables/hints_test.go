@@ -16,8 +16,6 @@ func TestHintsForWideRows(t *testing.T) {
 		options files.ImportOptions
 		want    string
 	}{
-		{"name\nAda\nDoe, Jane\n", tsv, "--separator tab | --ragged"},
-		{"name\nAda\nred;green\nblue;black\n", tsv, "--separator tab | --ragged"},
 		{"name\n\"Kit\" Carson\n", tsv, "--separator tab | --quotes none"},
 		{"a,b;c\nd,e;f\n", files.ImportOptions{Name: "t.tsv", Number: true, Header: "1"}, "--separator ; | --separator , | --separator tab"},
 

@@ -48,6 +48,9 @@ func TestTitleMayBeHeaderOfOneColumn(t *testing.T) {
 func TestTSVOfOneColumnKeepsItsCommas(t *testing.T) {
 	filetest.CheckImport(t, files.ImportOptions{Name: "t.tsv", Number: true}, "size\n1,200\n3,400\n",
 		`000000001={"size":"1,200"} 000000002={"size":"3,400"}`)
+	for _, cell := range []string{"Doe, Jane", "red;green", "a,"} {
+		filetest.CheckImport(t, files.ImportOptions{Name: "t.tsv", Key: "name"}, "name\nAda\n"+cell+"\n", "Ada={} "+cell+"={}")
+	}
 }
 
 func TestOptionsFindHeaderBelowTitle(t *testing.T) {

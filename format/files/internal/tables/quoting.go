@@ -100,6 +100,9 @@ func (t *Reader) detectQuoting() (quotingChoice, error) {
 	switch {
 	case t.separator != '\t':
 		t.finishSample()
+		if t.isSignedColumn() {
+			return settledChoice(exportDialect(TSV), false), nil
+		}
 		return t.csvQuoting(), nil
 	case t.isMergedSheet():
 		return t.sheetQuoting(), nil
@@ -109,6 +112,22 @@ func (t *Reader) detectQuoting() (quotingChoice, error) {
 		t.finishSample()
 		return t.tsvQuoting()
 	}
+}
+
+// isSignedColumn reports whether the table is a TSV export of one column. Such a table has no tab,
+// so another separator has been assumed until now.
+func (t *Reader) isSignedColumn() bool {
+	hasOneName := t.cols.isSingle()
+	if !t.cols.areKnown() {
+		hasOneName = bytes.IndexByte(codec.FirstContentLine(t.In.Window(), ""), t.separator) < 0
+	}
+	isDetected := !t.FormatGiven && !t.HasFormatName
+	mayBeTSV := t.Opt.Separator == "" && (t.Kind == TSV || isDetected)
+	if !hasOneName || !mayBeTSV {
+		return false
+	}
+	s := t.sampleWith(exportDialect(TSV))
+	return s.isSigned && s.isValid() && s.width <= 1
 }
 
 // csvQuoting chooses the style of a table whose separator is not a tab. It takes the first style

@@ -73,7 +73,10 @@ func (t *Reader) observeRow(text []byte) {
 		seen.joinedLine = t.In.LineNumber()
 	}
 	if seen.pathLine == noLine && t.hasGuessedEscape() && codec.HasWindowsPath(text, t.quoting.isEscapedListing) {
-		seen.pathLine = t.In.LineNumber()
+		// The signature in C:\x5ctemp only looks like a folder.
+		if !t.isSigned(text) {
+			seen.pathLine = t.In.LineNumber()
+		}
 	}
 	if seen.resavedLine == noLine && t.assumesOwnEscapes() && t.looksResaved(text) {
 		seen.resavedLine = t.In.LineNumber()

@@ -7,22 +7,11 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// A Guard (see guard.go) checks that import would detect the right dialect in an exported table.
-// This file has the two ways in which it changes the bytes of the table without changing its cells:
-//
-//	            format  exported  written
-//	requoter    CSV     a;b       "a;b"
-//	requoter    TSV     "a        \x22a
-//	quotedRuns  TSV     a""b      a"\x22b    if an earlier cell has opened a quote
+var quoteMark = []byte{'"'}
 
-var (
-	quoteMark    = []byte{'"'}
-	escapedQuote = []byte(`\x22`)
-)
-
-// A requoter rewrites exported rows so that they suggest no other dialect. In TSV, it escapes a
-// quote at the start of a cell. In CSV, it quotes the cells that contain another possible
-// separator, or a backquote, which could pass for a Markdown code fence.
+// A requoter rewrites the rows of a CSV export for a Guard, so that they suggest no other dialect.
+// It quotes the cells that contain another possible separator, such as a;b, or a backquote, which
+// could pass for a Markdown code fence.
 type requoter struct {
 	row       row    // splits rows in the dialect of the export
 	oldHeader []byte // the header as the exporter wrote it
@@ -79,52 +68,10 @@ func (q *requoter) appendRow(dst, text []byte) []byte {
 
 // appendField appends one field, which is given as the exporter wrote it.
 func (q *requoter) appendField(dst, field []byte) []byte {
-	startsWithQuote := bytes.HasPrefix(field, quoteMark)
-	switch {
-	case q.row.backslashes && startsWithQuote:
-		dst = append(dst, escapedQuote...)
-		return append(dst, field[1:]...)
-	case q.row.quotes && !startsWithQuote && bytes.ContainsAny(field, ";|\t`"):
+	if !bytes.HasPrefix(field, quoteMark) && bytes.ContainsAny(field, ";|\t`") {
 		dst = append(dst, '"')
 		dst = append(dst, field...)
 		return append(dst, '"')
 	}
 	return append(dst, field...)
-}
-
-// quotedRuns tracks how a reader of Excel's dialect would parse a TSV export, in which quotes are
-// really literal. For that reader, a cell that begins with an unpaired quote opens a quoted field.
-// If the next quote is doubled, however many lines later, import takes it for proof of Excel's
-// dialect, and joins the lines into one row.
-type quotedRuns struct {
-	isOpen    bool // the reader is inside a quoted field
-	isRefuted bool // the reader has met a syntax error, which rules out its dialect
-}
-
-// breakJoin takes the next complete lines of the export, and returns them with the second half of
-// such a doubled quote escaped. That is a syntax error in Excel's dialect and rules it out, so at
-// most one quote in a table is changed.
-func (q *quotedRuns) breakJoin(lines []byte) []byte {
-	isCellBoundary := func(c byte) bool { return c == '\t' || c == '\n' }
-	for at := 0; !q.isRefuted; at++ {
-		i := bytes.IndexByte(lines[at:], '"')
-		if i < 0 {
-			break
-		}
-		at += i
-		if !q.isOpen {
-			q.isOpen = at == 0 || isCellBoundary(lines[at-1])
-			continue
-		}
-
-		// A single quote mark closes the field, which is valid only at the end of a cell. A doubled
-		// one becomes a syntax error too, once its second half is escaped.
-		next := lines[at+1]
-		q.isOpen = false
-		q.isRefuted = !isCellBoundary(next)
-		if next == '"' {
-			return slices.Concat(lines[:at+1], escapedQuote, lines[at+2:])
-		}
-	}
-	return lines
 }
