@@ -50,7 +50,8 @@ func oneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choi
 type datum struct {
 	text   string
 	json   string
-	number *big.Rat  // nil: not a number
+	number *big.Rat  // the value by which it compares; nil: not a number
+	exact  *big.Rat  // the value that is added
 	time   time.Time // zero: not a time
 }
 
@@ -65,8 +66,17 @@ func (d datum) rank() int {
 func drawNumber(r *rand.Rand) datum {
 	digits := oneOf(r, "0", "3", "25", "300", "9007199254740992", "9007199254740993", "30000000000000004", "18446744073709551617")
 	text := oneOf(r, "", "", "-") + digits + oneOf(r, "", "", ".0", ".10", ".1", "e-1", "E+2", "e-17")
-	number, _ := new(big.Rat).SetString(text)
-	return datum{text: text, json: oneOf(r, text, strconv.Quote(text)), number: number}
+	exact, _ := new(big.Rat).SetString(text)
+	return datum{text: text, json: oneOf(r, text, strconv.Quote(text)), number: comparedValue(exact), exact: exact}
+}
+
+// comparedValue returns an integer as it is, and the nearest float64 for a fraction.
+func comparedValue(exact *big.Rat) *big.Rat {
+	if exact == nil || exact.IsInt() {
+		return exact
+	}
+	x, _ := exact.Float64()
+	return new(big.Rat).SetFloat64(x)
 }
 
 // drawTime returns an instant near the turn of a year, in one of several zones and layouts.
@@ -363,7 +373,7 @@ func checkSum(t *testing.T, run queryRunner, rows []queryRow) {
 	for _, row := range rows {
 		for _, d := range row.elements {
 			if d.number != nil {
-				want.Add(want, d.number)
+				want.Add(want, d.exact)
 				numbers++
 			} else if !d.isEmpty() {
 				skipped++
@@ -411,7 +421,8 @@ func checkGroups(t *testing.T, run queryRunner, rows []queryRow) {
 		}
 		name, count, _ := strings.Cut(lines[i], ",")
 		got := datum{text: name}
-		got.number, _ = new(big.Rat).SetString(name)
+		exact, _ := new(big.Rat).SetString(name)
+		got.number = comparedValue(exact)
 		got.time, _ = time.Parse(time.RFC3339Nano, name)
 		if !equal(got, want) || count != strconv.Itoa(keys) {
 			t.Errorf("stats --by v has the row %q, want %s with %d keys", lines[i], want.text, keys)

@@ -66,7 +66,9 @@ func TestEnvExportReadsBack(t *testing.T) {
 		for _, record := range want {
 			script = fmt.Appendf(script, "printf '%s\\0%%s\\0' \"$%[1]s\"\n", record.Key)
 		}
-		checkAgainst(t, files.Env, string(file), filetest.Run(t, script, "sh"))
+		if d := filetest.Differ(filetest.MustImport(t, files.NUL, filetest.Run(t, script, "sh")), want); d != "" {
+			t.Errorf("sh: %s", d)
+		}
 	})
 }
 
