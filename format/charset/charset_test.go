@@ -27,6 +27,7 @@ func TestNewReader(t *testing.T) {
 		{"\ufffd", "", "\ufffd"},
 		{"\x80", "Latin-1", "€"},
 		{"\x80", "CP1252", "€"},
+		{"\x80", "WIN1252", "€"},
 		{"\x95\x5c", "Shift-JIS", "表"},
 		{"a\x1ab\n\x1a", "", "a\x1ab\n"},
 		{"\xff\xfe\x1a", Bytes, "\xff\xfe\x1a"},

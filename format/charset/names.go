@@ -48,7 +48,7 @@ func encodings() []namedEncoding {
 		{"Simplified Chinese", "gbk gb18030 gb2312 cp936", simplifiedchinese.GB18030},
 		{"Traditional Chinese", "big5 cp950", traditionalchinese.Big5},
 		{"Korean", "euc-kr cp949", korean.EUCKR},
-		{"Unicode", "utf-8", encoding.Nop},
+		{"Unicode", "utf-8 utf-8-sig ascii", encoding.Nop},
 		{"", "utf-16le utf-16", unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)},
 		{"", "utf-16be", unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)},
 	}
@@ -70,11 +70,11 @@ func lookup(name string) encoding.Encoding {
 	return nil
 }
 
-// normalize makes the spellings of a name equal, such as Shift-JIS and shift_jis, or CP1252 and
-// windows-1252.
+// normalize makes the spellings of a name equal, such as Shift-JIS and shift_jis, or CP1252, WIN1252
+// and windows-1252.
 func normalize(name string) string {
 	name = strings.ReplaceAll(strings.ReplaceAll(strings.ToLower(name), "-", ""), "_", "")
-	return strings.Replace(name, "windows", "cp", 1)
+	return strings.Replace(strings.Replace(name, "windows", "cp", 1), "win", "cp", 1)
 }
 
 // IsKnown reports whether name is an encoding, or Bytes.

@@ -65,6 +65,14 @@ func (s *timeScanner) meridiem() (isPM, ok bool) {
 	return isPM, true
 }
 
+// CutMeridiem returns text without the AM or PM with which it begins, in any spelling that a query
+// reads. ok is false if it has neither.
+func CutMeridiem(text []byte) (rest []byte, isPM, ok bool) {
+	s := timeScanner{rest: text}
+	isPM, ok = s.meridiem()
+	return s.rest, isPM, ok
+}
+
 // parseClock parses a text that is only a time of day.
 func parseClock(text []byte) (c clock, ok bool) {
 	s := timeScanner{rest: unpadded(text)}

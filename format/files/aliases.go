@@ -28,6 +28,8 @@ const (
 //	Time    time.Time // when it was written; zero if unknown
 //	Expires time.Time // expiry time, to the millisecond; zero if it never expires
 //	Delete  bool      // the record deletes the key and has no value
+//
+//	IsNumber bool // the value was a number in JSON, which no notation applies to
 type Record = codec.Record
 
 // ExportOptions control the metadata and layout of an exported file.

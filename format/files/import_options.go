@@ -64,6 +64,11 @@ import (
 // MayNumber is set if the caller falls back to Number by itself; see ErrNoKey. Secret keeps field
 // names out of messages, because in a table without a header they are values.
 //
+//	IsQueried bool
+//
+// IsQueried is set if the file is opened as a database, so that nobody can answer a question about
+// its header.
+//
 //	IsLive bool
 //
 // IsLive is set if the input may pause for any time, and the caller wants each record as soon as

@@ -62,12 +62,21 @@ func (m *Importer) withNotations(yield func(Record, error) bool) func(Record, er
 	}
 	walker := notation.Walker{Columns: m.Notations}
 	return func(r Record, err error) bool {
-		if err == nil {
-			r.Key, r.Value = walker.Key(cmp.Or(m.Key, "key"), r.Key), walker.Value(r.Value)
+		if err != nil {
+			return yield(r, err)
+		}
+		key := walker.Key(cmp.Or(m.Key, "key"), r.Key)
+		m.job.Report.NoteConvertedKey(r.Key, key)
+		r.Key = key
+		if !r.IsNumber {
+			r.Value = walker.Value(r.Value)
 		}
 		return yield(r, err)
 	}
 }
+
+// UnconvertedKey returns the first key that Dates has changed, as the input spells it, or "".
+func (m *Importer) UnconvertedKey() string { return m.job.Report.UnconvertedKey }
 
 // reportNotations says which columns are converted, and warns of those that nearly were.
 func (m *Importer) reportNotations() {

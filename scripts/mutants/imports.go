@@ -3,8 +3,8 @@ package main
 // importMutants weaken the checks that keep an import from losing, leaking or doubling data.
 var importMutants = []mutant{
 	{
-		name: "import: one misfit keeps a column as it is", promise: "versions and addresses are not taken for amounts", file: "format/files/internal/notation/columns.go",
-		old: "t.fits > 0 && t.misfits == 0", new: "t.fits > 0",
+		name: "import: one version keeps a column as it is", promise: "versions and addresses are not taken for amounts", file: "format/files/internal/notation/tally.go",
+		old: " && !t.hasConflict && !t.mayBeCodes()", new: " && !t.hasConflict",
 		tests: "^TestLateMisfit$",
 	},
 	{

@@ -12,6 +12,7 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
 	"kvsh/format"
+	"kvsh/format/charset"
 	"kvsh/format/files"
 	"kvsh/format/secret"
 	"kvsh/repl/words"
@@ -98,6 +99,8 @@ func Status(err error) int {
 	case errors.As(err, &input) && input.Err == nil, errors.Is(err, format.ErrNUL), errors.Is(err, format.ErrEnvName),
 		errors.Is(err, format.ErrEnvProgram):
 		return BadInput
+	case errors.Is(err, charset.ErrWrongName): // in a script
+		return Usage
 	case errors.Is(err, engine.ErrNoDatabase):
 		return IO
 	}

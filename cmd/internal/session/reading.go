@@ -12,10 +12,12 @@ import (
 )
 
 // The global flags --encoding, --decimal and --dates say how to read a data file. If the database is
-// no data file, --encoding is about the scripts instead. Import has flags of its own by these names.
+// no data file, --encoding is about the scripts instead. Import has flags of its own by these names,
+// so that it does not inherit those of a script.
 
-// CheckReading refuses a value of these flags that is invalid, or that the line would ignore. c is
-// the root command if the line runs scripts or the shell.
+// CheckReading refuses a value of these flags that is invalid, or that the line would ignore. If they
+// precede an import, it hands them to that command. c is the root command if the line runs scripts or
+// the shell.
 func (s *Session) CheckReading(c *cobra.Command, operands []string) error {
 	if s.Settings.Reading == (datafile.Reading{}) {
 		return nil
@@ -24,19 +26,20 @@ func (s *Session) CheckReading(c *cobra.Command, operands []string) error {
 	if err := options.CheckTable(); err != nil {
 		return exit.AsUsage(err)
 	}
-	if IsDataFile(s.Path()) || slices.ContainsFunc(operands, IsDataFile) {
-		return nil
-	}
 
-	isScriptFile := func(sc Script) bool { return sc.File }
-	readsStdin := len(s.Settings.Scripts) == 0 && !s.InTerminal
-	readsScript := !c.HasParent() && (readsStdin || slices.ContainsFunc(s.Settings.Scripts, isScriptFile))
-	switch {
-	case c.Flags().Changed("decimal"), c.Flags().Changed("dates"):
-		return exit.Usagef("--decimal and --dates apply only to import, and to a query on a data file").
-			WithHint("import the file again with the flag, or import an export of the database with it")
-	case c.Flags().Changed("encoding") && !readsScript:
-		return exit.Usagef("--encoding applies only to import, to a query on a data file, and to a script from -f or stdin")
+	readsFile := IsDataFile(s.Path()) || slices.ContainsFunc(operands, IsDataFile) || slices.Contains(operands, "-")
+	for _, name := range []string{"encoding", "decimal", "dates"} {
+		global, own := c.Root().PersistentFlags().Lookup(name), c.Flags().Lookup(name)
+		switch {
+		case !global.Changed:
+		case own != global && !own.Changed:
+			_ = c.Flags().Set(name, global.Value.String()) // A string flag accepts any value.
+		case own != global, readsFile:
+		case name != "encoding":
+			return exit.Usagef("--%s applies only to import, and to a query on a data file", name)
+		case c.HasParent():
+			return exit.Usagef("--encoding applies only to import, to a query on a data file, and to scripts")
+		}
 	}
 	return nil
 }

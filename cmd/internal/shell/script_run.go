@@ -142,7 +142,7 @@ func parseScript(s *session.Session, sc session.Script, name string, in io.Reade
 	script := words.NewScript(name, charset.NewReader(in, encoding))
 	if encoding != charset.Bytes {
 		script.RequireUTF8(exit.AsUsage(charset.ErrNotUTF8).
-			WithHint("save the script as UTF-8, or name its encoding with --encoding NAME"))
+			WithHint("save the script as UTF-8, or start kvsh with --encoding NAME, unless the database is a data file"))
 	}
 	return script
 }

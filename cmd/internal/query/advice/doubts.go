@@ -252,7 +252,8 @@ func SkippedHint(name string, class field.Class, skipped field.Tally, anyRead bo
 	}
 
 	conversion := cmp.Or(ConversionHint(skipped, source), "kvsh reads numbers like 1200.5 and times like 2026-11-03")
-	if !anyRead {
+	if !anyRead || (class == field.NumberClass && isAmount(exampleOf(skipped))) {
+		// Leaving out amounts such as 1,200 would drop the largest values of the field.
 		return conversion
 	}
 

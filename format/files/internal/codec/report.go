@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"bytes"
 	"slices"
 
 	"kvsh/format"
@@ -30,6 +31,9 @@ type Report struct {
 	// values. It holds the field names that the input may have instead; see
 	// files.Importer.PossibleColumns.
 	PossibleColumns []string
+
+	// UnconvertedKey is the first key whose date was converted, as the input spells it.
+	UnconvertedKey string
 
 	// Duplicates maps the name of a column to the names that later columns of that name were given.
 	Duplicates map[string][]string
@@ -81,6 +85,13 @@ func (r *Report) GuessCounted(n int64, noun, treatment string) {
 func (r *Report) UseAsExpiry(name string) {
 	if !slices.Contains(r.ExpiryNames, name) {
 		r.ExpiryNames = append(r.ExpiryNames, name)
+	}
+}
+
+// NoteConvertedKey sets UnconvertedKey, if this is the first key that a conversion has changed.
+func (r *Report) NoteConvertedKey(before, after []byte) {
+	if r.UnconvertedKey == "" && !bytes.Equal(before, after) {
+		r.UnconvertedKey = string(before)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kvsh/format"
+	"kvsh/format/field"
 	"kvsh/format/files/internal/codec"
 )
 
@@ -71,7 +72,7 @@ func (m *jsonReader) emitMap() error {
 		if err != nil {
 			return err
 		}
-		if err := m.Out.Emit(0, codec.Record{Key: []byte(f.name), Value: value}); err != nil {
+		if err := m.Out.Emit(0, codec.Record{Key: []byte(f.name), Value: value, IsNumber: field.IsNumber(f.value)}); err != nil {
 			return err
 		}
 	}

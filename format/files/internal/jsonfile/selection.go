@@ -105,7 +105,8 @@ func (m *jsonReader) emitRecord(keyFields []string, isOnly bool) error {
 		return m.missingField(m.Opt.Value, isOnly)
 	}
 	m.countUnselectedFields(keyFields)
-	return m.Out.Emit(0, codec.Record{Key: key, Value: value})
+	isNumber := m.Opt.Notations != nil && field.IsNumber(m.fieldValue(m.Opt.Value))
+	return m.Out.Emit(0, codec.Record{Key: key, Value: value, IsNumber: isNumber})
 }
 
 // encodeObject returns the current object as compact JSON, which is valid until the next call. It

@@ -49,15 +49,32 @@ func appendAmount(dst, cell []byte, mark byte) (_ []byte, r reading) {
 	}
 
 	dst, r.fits = appendFigure(dst, figure, mark)
-	isPhoneNumber := sign == '+' && r.unit == nil && bytes.IndexByte(figure, ' ') > 0 && bytes.IndexByte(figure, mark) < 0
-	if !r.fits || isPhoneNumber {
+	hasDecimals := bytes.IndexByte(figure, mark) >= 0 || hasDashForCents(suffix, mark)
+	isSpacedInteger := !hasDecimals && r.unit == nil && bytes.IndexByte(figure, ' ') > 0
+	if !r.fits || (isSpacedInteger && sign == '+') { // That would be a phone number.
 		return dst, reading{}
 	}
 
-	// A sign alone says little, since (1) may be a footnote.
+	r.isSigned = sign == '-' && !bytes.HasPrefix(cell, []byte{'-'})
 	isRespelled := !bytes.HasSuffix(dst, figure) || hasDashForCents(suffix, mark)
-	r.isEvident = (isRespelled || r.unit != nil) && !isIPAddress(cell)
+	switch {
+	case isIPAddress(cell):
+	case isSpacedInteger && mark == '.': // Where the point is the mark, 110 001 is more often a code.
+	case isRespelled, hasDecimals && (r.isSigned || r.unit != nil):
+		r.isEvident = true
+	case r.unit != nil: // RM 101 and CAD-100 may be a room and an order.
+		r.isEvident = len(prefix) == 0 || !isLetter(r.unit[len(r.unit)-1])
+	}
+	r.isClear = r.isEvident && (hasDecimals || r.unit != nil)
 	return dst, r
+}
+
+// isAccountingZero reports whether a cell is "$ -", as a spreadsheet shows zero among amounts with
+// that unit.
+func isAccountingZero(cell, unit []byte) bool {
+	before, after, ok := bytes.Cut(cell, unit)
+	rest := string(bytes.TrimSpace(before)) + string(bytes.TrimSpace(after))
+	return ok && unit != nil && rest == "-"
 }
 
 // parseAffixes reads the text before and after a figure. sign is '+', '-' or 0.
@@ -115,6 +132,9 @@ func appendFigure(dst, figure []byte, mark byte) (_ []byte, ok bool) {
 	if len(integer) == 0 {
 		dst = append(dst, '0')
 	}
+	if n := countDigits(integer); !hasMark && n < len(integer) && integer[n]|0x20 == 'e' {
+		return append(dst, integer...), field.IsNumber(integer) // as in 1E+05
+	}
 	dst, ok = appendInteger(dst, integer)
 	if !ok || !hasMark {
 		return dst, ok
@@ -138,9 +158,6 @@ func appendInteger(dst, integer []byte) (_ []byte, ok bool) {
 	r, size := utf8.DecodeRune(rest)
 	separator := rest[:size]
 	isSeparator := r == ',' || r == '.' || r == '\'' || r == '’' || unicode.Is(unicode.Zs, r)
-	if r == 'e' || r == 'E' {
-		return append(dst, rest...), field.IsNumber(integer) && bytes.IndexByte(rest, '.') < 0
-	}
 	if !isSeparator || n > 3 || integer[0] == '0' {
 		return dst, false
 	}

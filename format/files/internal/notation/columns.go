@@ -3,8 +3,7 @@
 //
 // One cell does not show whether it is an amount: 1.200 may also be a version. So an input is read
 // twice. The survey passes every cell to Column.Observe, and Columns.Decide then chooses the columns
-// in which all cells fit. A cell without a digit, such as NA, does not count and never changes. The
-// second pass calls Column.Convert.
+// whose cells fit; tally.go has the rules. The second pass calls Column.Convert.
 package notation
 
 import (
@@ -14,7 +13,6 @@ import (
 	"strings"
 
 	"kvsh/format"
-	"kvsh/format/field"
 )
 
 // A Notation is a way to write amounts or dates, named by the flag that selects it.
@@ -50,7 +48,9 @@ func (n Notation) Describe() string {
 // A reading is the result of parsing a cell in a notation.
 type reading struct {
 	fits      bool
-	isEvident bool   // the cell needs converting, and is unlikely to be anything else
+	isEvident bool   // the cell needs converting, and is unlikely to be a code or a footnote
+	isClear   bool   // it is evident, and has decimals, a unit or a year that no version or list has
+	isSigned  bool   // it has a negative sign that a query does not read, as (80) and 80- have
 	unit      []byte // the currency or the percent sign that the conversion drops
 }
 
@@ -87,8 +87,9 @@ func (cs *Columns) IsDecided() bool { return cs.isDecided }
 // methods of a nil Column do nothing.
 type Column struct {
 	name       string
+	isKey      bool
 	candidates []candidate
-	chosen     *Notation // nil if the column stays as it is
+	chosen     *tally // nil if the column stays as it is
 	scratch    *[]byte
 }
 
@@ -103,7 +104,7 @@ func (cs *Columns) Named(name string, isKey bool) *Column {
 		return c
 	}
 
-	c = &Column{name: strings.Clone(name), scratch: &cs.scratch}
+	c = &Column{name: strings.Clone(name), isKey: isKey, scratch: &cs.scratch}
 	for _, n := range cs.notations {
 		if !isKey || n.Flag == DatesFlag {
 			c.candidates = append(c.candidates, candidate{given: tally{notation: n}, opposite: tally{notation: n.opposite()}})
@@ -117,20 +118,6 @@ func (cs *Columns) Named(name string, isKey bool) *Column {
 // A candidate compares a column with the notation that the user has given, and with the opposite
 // one, which shows whether the user has mixed them up.
 type candidate struct{ given, opposite tally }
-
-// A tally counts the cells of a column that fit a notation.
-type tally struct {
-	notation      Notation
-	fits, misfits int64
-	firstMisfit   []byte
-
-	// These describe the cells that fit.
-	isEvident   bool   // one of them is evident; see reading
-	isUndotted  bool   // an evident one has more than digits and points
-	misreadCell []byte // an evident one that a query would take for another number, such as 13.400
-	unit        []byte // the unit of those that have one
-	lacksUnit   bool   // one of them has no unit
-}
 
 // Observe adds a cell to the survey.
 func (c *Column) Observe(cell []byte) {
@@ -148,6 +135,9 @@ func (c *Column) Observe(cell []byte) {
 				return
 			}
 			cell, isTrimmed = bytes.TrimSpace(cell), true
+			if isMissingValue(cell) {
+				return
+			}
 		}
 
 		given.add(cell, c.scratch)
@@ -159,52 +149,14 @@ func (c *Column) Observe(cell []byte) {
 
 func hasDigit(cell []byte) bool { return slices.ContainsFunc(cell, isDigit) }
 
-// isHopeless reports whether so few cells fit that the rest of the column is not worth parsing.
-func (t *tally) isHopeless() bool { return t.misfits > 100 && t.misfits > 10*t.fits }
-
-func (t *tally) add(cell []byte, scratch *[]byte) {
-	var r reading
-	*scratch, r = t.notation.parse((*scratch)[:0], cell)
-	if !r.fits || !t.addUnit(r.unit) {
-		if t.misfits == 0 {
-			t.firstMisfit = bytes.Clone(cell)
-		}
-		t.misfits++
-		return
+// isMissingValue recognizes the placeholders that have digits: the error of a spreadsheet, and the
+// empty date of SAP and MySQL.
+func isMissingValue(cell []byte) bool {
+	switch string(cell) {
+	case "#DIV/0!", "00.00.0000", "00/00/0000", "0000-00-00":
+		return true
 	}
-
-	t.fits++
-	if r.isEvident && t.notation.Flag == DecimalFlag {
-		t.isUndotted = t.isUndotted || len(bytes.Trim(cell, "-.0123456789")) > 0
-		if t.misreadCell == nil && t.notation.Value == "," && field.IsNumber(cell) {
-			t.misreadCell = bytes.Clone(cell)
-		}
-	}
-	t.isEvident = t.isEvident || r.isEvident
-}
-
-// addUnit reports whether a cell with a unit, or with none, is still comparable with the earlier
-// cells once the units are dropped. A statement often shows the currency in only some rows, but 5%
-// beside 5 means something else.
-func (t *tally) addUnit(unit []byte) bool {
-	switch {
-	case unit == nil:
-		t.lacksUnit = true
-	case t.unit == nil:
-		t.unit = bytes.Clone(unit)
-	case !bytes.Equal(unit, t.unit):
-		return false
-	}
-	return !t.lacksUnit || string(t.unit) != percent
-}
-
-func (t *tally) allFit() bool { return t.fits > 0 && t.misfits == 0 }
-
-// nearlyFits reports whether a column seems meant to be converted, but has cells that prevent it.
-// That does not hold for versions and IP addresses, some of which look like amounts by chance.
-func (t *tally) nearlyFits() bool {
-	mayBeVersions := t.notation.Flag == DecimalFlag && !t.isUndotted && isVersionLike(t.firstMisfit)
-	return t.isEvident && t.misfits > 0 && t.fits >= t.misfits && !mayBeVersions
+	return false
 }
 
 // provesGiven reports whether the column fits only the given notation.
@@ -212,7 +164,7 @@ func (c *candidate) provesGiven() bool { return c.given.allFit() && c.opposite.m
 
 // provesOpposite reports whether the column needs converting, and fits only the opposite notation.
 func (c *candidate) provesOpposite() bool {
-	return c.given.misfits > 0 && c.opposite.allFit() && c.opposite.isEvident
+	return c.given.misfits > 0 && c.opposite.allFit() && c.opposite.needsConverting()
 }
 
 // A Refusal says why an input cannot be converted as the user has asked.
@@ -222,14 +174,15 @@ type Refusal struct {
 }
 
 // Decide ends the survey. It refuses an input that has the opposite notation, whose ambiguous
-// columns would be converted wrongly. It also refuses to leave amounts such as 13.400 unconverted,
-// because a query would count them as 13.4.
+// columns would be converted wrongly. It also refuses to leave a column that nearly fits, if that
+// has amounts such as 13.400, which a query would count as 13.4, or if it supplies the keys, which
+// would differ from those of an earlier import.
 func (cs *Columns) Decide() *Refusal {
 	cs.isDecided = true
 	isProven := map[Notation]bool{}
 	for c, candidate := range cs.allCandidates {
-		if candidate.given.allFit() && candidate.given.isEvident {
-			c.chosen = &candidate.given.notation
+		if candidate.given.isConvertible() {
+			c.chosen = &candidate.given
 		}
 		if candidate.provesGiven() {
 			isProven[candidate.given.notation] = true
@@ -244,6 +197,8 @@ func (cs *Columns) Decide() *Refusal {
 		case given.nearlyFits() && given.misreadCell != nil:
 			return &Refusal{Reason: fmt.Sprintf("%s, so %s would stay, and count as a fraction; correct that cell, or import with --omit",
 				c.describeMisfit(given), format.QuoteStart(given.misreadCell))}
+		case given.nearlyFits() && c.isKey:
+			return &Refusal{Reason: c.describeMisfit(given) + ", so no key could be converted; correct that cell"}
 		}
 	}
 	return nil
@@ -270,33 +225,65 @@ func (c *Column) describeMisfit(t *tally) string {
 // Converted returns the names of the columns that a flag converts.
 func (cs *Columns) Converted(flag string) (names []string) {
 	for _, c := range cs.inOrder {
-		if c.chosen != nil && c.chosen.Flag == flag {
+		if c.chosen != nil && c.chosen.notation.Flag == flag {
 			names = append(names, c.name)
 		}
 	}
 	return names
 }
 
-// Obstacles describes the cells that keep a column from being converted, although it seems meant
-// to be.
+// Obstacles describes the cells that do not fit a column which is converted, or seems meant to be.
 func (cs *Columns) Obstacles() (texts []string) {
 	for c, candidate := range cs.allCandidates {
-		if c.chosen == nil && (candidate.given.nearlyFits() || candidate.provesOpposite()) {
-			texts = append(texts, c.describeMisfit(&candidate.given)+", so that column was not converted")
+		switch given := &candidate.given; {
+		case c.chosen == given && given.misfits > 0:
+			texts = append(texts, c.describeMisfit(given)+"; "+format.Plural(given.misfits, "such cell")+" left unconverted")
+		case c.chosen == nil && (given.nearlyFits() || candidate.provesOpposite()):
+			texts = append(texts, c.describeMisfit(given)+", so that column was not converted")
 		}
 	}
 	return texts
 }
 
+// Misreading describes a cell such as 13.400 that queries would take for a fraction, although
+// another column has decimal commas. It returns "" if there is none. cs must survey the mark ",".
+func (cs *Columns) Misreading() string {
+	var hasDecimalComma bool
+	var text string
+	for c, candidate := range cs.allCandidates {
+		given := &candidate.given
+		switch {
+		case !given.allFit():
+		case given.hasClearCell:
+			hasDecimalComma = hasDecimalComma || candidate.provesGiven()
+		case given.misreadCell != nil && text == "":
+			text = fmt.Sprintf("%s in the column %s counts as a fraction, although other columns have decimal commas; %s reads it as thousands",
+				format.QuoteStart(given.misreadCell), format.QuoteStart([]byte(c.name)), given.notation)
+		}
+	}
+	if !hasDecimalComma {
+		return ""
+	}
+	return text
+}
+
 // Convert appends the converted form of a cell to dst. If the cell stays as it is, Convert returns
 // dst and false.
 func (c *Column) Convert(dst, cell []byte) (_ []byte, ok bool) {
-	if c == nil || !hasDigit(cell) {
+	if c == nil {
 		return dst, false
 	}
-	converted, r := c.chosen.parse(dst, bytes.TrimSpace(cell))
+	cell = bytes.TrimSpace(cell)
+	if !hasDigit(cell) {
+		if isAccountingZero(cell, c.chosen.unit) {
+			return append(dst, '0'), true
+		}
+		return dst, false
+	}
+
+	converted, r := c.chosen.notation.parse(dst, cell)
 	if !r.fits {
-		return dst, false // The file has changed since the survey.
+		return dst, false
 	}
 	return converted, true
 }

@@ -4,22 +4,24 @@ import (
 	"bytes"
 	"strings"
 	"time"
+
+	"kvsh/format/field"
 )
 
 // A date has three parts, and may be followed by a time. Only numbers that end in the year depend
 // on the order. With the day first:
 //
-//	cell                   result
-//	1/2/2027               2027-02-01
-//	15. 3. 2026.           2026-03-15
-//	15.03.26, 9:30 Uhr     2026-03-15 9:30 Uhr
-//	15-Mar-26              2026-03-15
-//	March 15, 2026         2026-03-15
-//	2026/3/15              2026-03-15
+//	cell                     result
+//	1/2/2027                 2027-02-01
+//	15. 3. 2026.             2026-03-15
+//	15.03.26, 9:30 Uhr       2026-03-15 09:30 Uhr
+//	15-Mar-26 1:10 PM        2026-03-15 13:10
+//	Sunday, March 15, 2026   2026-03-15
+//	2026/3/15                2026-03-15
 
 // appendDate appends a date as 2026-03-15, followed by its time.
 func appendDate(dst, cell []byte, isDayFirst bool) (_ []byte, r reading) {
-	first, rest := cutDatePart(cell)
+	first, rest := cutDatePart(withoutWeekday(cell))
 	separator, rest := cutSeparator(rest)
 	second, rest := cutDatePart(rest)
 	secondSeparator, rest := cutSeparator(rest)
@@ -47,8 +49,7 @@ func appendDate(dst, cell []byte, isDayFirst bool) (_ []byte, r reading) {
 	if year.digits == 2 {
 		year.value = fullYear(year.value)
 	}
-	clock, isTime := cutTime(bytes.TrimPrefix(rest, []byte{'.'}))
-	if !isTime || !isDate(year, month, day) {
+	if !isDate(year, month, day) {
 		return dst, reading{}
 	}
 
@@ -56,11 +57,30 @@ func appendDate(dst, cell []byte, isDayFirst bool) (_ []byte, r reading) {
 	dst = appendTwoDigits(appendTwoDigits(dst, year.value/100), year.value%100)
 	dst = appendTwoDigits(append(dst, '-'), month.value)
 	dst = appendTwoDigits(append(dst, '-'), day.value)
-	isRespelled := !bytes.HasPrefix(cell, dst[start:])
-	if len(clock) > 0 && clock[0] != 'T' {
-		dst = append(dst, ' ')
+	dst, r.fits = appendTime(dst, bytes.TrimPrefix(rest, []byte{'.'}))
+	r.isEvident = r.fits && !bytes.Equal(cell, dst[start:])
+	r.isClear = r.isEvident && !mayBeVersion
+	return dst, r
+}
+
+// withoutWeekday removes the English name of a day, as in "Sunday, " or "Sun ".
+func withoutWeekday(cell []byte) []byte {
+	if !isLetter(cell[0]) {
+		return cell
 	}
-	return append(dst, clock...), reading{fits: true, isEvident: isRespelled}
+	word, rest, _ := bytes.Cut(cell, []byte{' '})
+	word = bytes.TrimSuffix(word, []byte{','})
+	for day := time.Sunday; day <= time.Saturday; day++ {
+		if isShortFor(word, day.String()) {
+			return rest
+		}
+	}
+	return cell
+}
+
+// isShortFor reports whether word is a name, or at least its first three letters.
+func isShortFor(word []byte, name string) bool {
+	return len(word) >= len("Jan") && len(word) <= len(name) && strings.EqualFold(name[:len(word)], string(word))
 }
 
 // A datePart is a number, or the name of a month. The zero value is neither.
@@ -82,8 +102,8 @@ func cutDatePart(text []byte) (part datePart, rest []byte) {
 	for n < len(text) && isLetter(text[n]) {
 		n++
 	}
-	for month := time.January; month <= time.December && n >= len("Jan"); month++ {
-		if name := month.String(); n <= len(name) && strings.EqualFold(name[:n], string(text[:n])) {
+	for month := time.January; month <= time.December && n > 0; month++ {
+		if isShortFor(text[:n], month.String()) {
 			return datePart{value: int(month), isName: true}, text[n:]
 		}
 	}
@@ -115,21 +135,37 @@ func isDate(year, month, day datePart) bool {
 	return day.value <= 28 || time.Date(year.value, time.Month(month.value), day.value, 0, 0, 0, 0, time.UTC).Day() == day.value
 }
 
-// cutTime returns the text after a date without the comma and spaces before it. ok is false unless
-// it is empty, or begins like 9:30, T09:30 or 9 PM.
-func cutTime(text []byte) (clock []byte, ok bool) {
+// appendTime appends the text after a date, which must be empty or begin like 9:30, T09:30 or 9 PM.
+// The hour gets two digits of the 24-hour clock, so that the text sorts in order as a key, and SQL
+// reads it.
+func appendTime(dst, text []byte) (_ []byte, ok bool) {
 	if len(text) == 0 {
-		return nil, true
+		return dst, true
 	}
-	clock = bytes.TrimLeft(text, ", ")
-	fromHour := bytes.TrimPrefix(clock, []byte{'T'})
-	n := countDigits(fromHour)
-	if len(fromHour) == len(text) || n == 0 || n > 2 {
-		return nil, false
+	separator, clock := byte(' '), bytes.TrimLeft(text, ", ")
+	if text[0] == 'T' {
+		separator, clock = 'T', text[1:]
 	}
-	afterHour := bytes.TrimSpace(fromHour[n:])
-	hasMinutes := len(afterHour) > 1 && afterHour[0] == ':' && isDigit(afterHour[1])
-	return clock, hasMinutes || bytes.EqualFold(afterHour, []byte("AM")) || bytes.EqualFold(afterHour, []byte("PM"))
+	hour, rest := cutDatePart(clock)
+	if len(clock) == len(text) || hour.digits == 0 || hour.digits > 2 {
+		return dst, false
+	}
+
+	minutes := []byte(":00")
+	hasMinutes := len(rest) > 1 && rest[0] == ':' && isDigit(rest[1])
+	if hasMinutes {
+		afterMinutes := bytes.TrimLeft(rest, ":.0123456789")
+		minutes, rest = rest[:len(rest)-len(afterMinutes)], afterMinutes
+	}
+	rest, isPM, isTwelveHour := field.CutMeridiem(rest)
+	if isTwelveHour && hour.value <= 12 {
+		hour.value %= 12
+		if isPM {
+			hour.value += 12
+		}
+	}
+	dst = appendTwoDigits(append(dst, separator), hour.value)
+	return append(append(dst, minutes...), rest...), hasMinutes || isTwelveHour
 }
 
 func appendTwoDigits(dst []byte, n int) []byte { return append(dst, byte('0'+n/10), byte('0'+n%10)) }

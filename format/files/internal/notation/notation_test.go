@@ -43,12 +43,16 @@ func TestColumns(t *testing.T) {
 		{",", "13.400|870,50|1.204.350,25|-80|-|,5", "13400|870.50|1204350.25|-80|-|0.5"},
 		{",", "1 200,5|1\u00a0200|1\u202f200| 3,5 |1,5E+03|1E+05", "1200.5|1200|1200|3.5|1.5E+03|1E+05"},
 		{".", "1'200.-|1’200.05|12,04,350", "1200|1200.05|1204350"},
-		{".", "$1,200|($80.00)|-$5|$-5|$ .50|$ -|12", "1200|-80.00|-5|-5|0.50|$ -|12"},
+		{".", "$1,200|($80.00)|-$5|$-5|$ .50|$ -|12", "1200|-80.00|-5|-5|0.50|0|12"},
 		{",", "1.200,50 €|80,00- €|−3 €|+4,00 €|5,- €", "1200.50|-80.00|-3|4.00|5"},
 		{",", "EUR 1.200|12 EUR", "1200|12"},
 		{",", "R$ 1.200,00", "1200.00"},
 		{",", "1 200 zł", "1200"},
 		{",", "12,5 %|7%", "12.5|7"},
+		{".", "(80.00)|80.00-", "-80.00|-80.00"},
+		{".", "(80)|5", "-80|5"},
+		{".", "1,200|#DIV/0!", "1200|#DIV/0!"},
+		{",", "110 001|560 034", "110001|560034"},
 		{",", "1.200.100.000|5.000", "1200100000|5000"},
 
 		{",", "192.168.100.200|10.100.200.150", stays},
@@ -59,6 +63,9 @@ func TestColumns(t *testing.T) {
 		{".", "+34 600 123 456|+34 611 222 333", stays},
 		{".", "(1)|(2)", stays},
 		{".", "CAD100|CAD101", stays},
+		{".", "CAD-100|CAD-101", stays},
+		{".", "RM 101|RM 102", stays},
+		{".", "110 001|560 034", stays},
 		{".", "Gift card $25|Gift card $50", stays},
 		{".", "1,2,3|4,5|100+", stays},
 		{".", "1,200 kg|3,400 kg", stays},
@@ -72,7 +79,9 @@ func TestColumns(t *testing.T) {
 		{"mdy", "3/15/2026|1/2/2027|12-01-2025||n/a|2026-04-01", "2026-03-15|2027-01-02|2025-12-01||n/a|2026-04-01"},
 		{"dmy", "15.03.2026|2. 1. 2027.|29/2/2028", "2026-03-15|2027-01-02|2028-02-29"},
 		{"dmy", "15.03.68|1/2/69", "2068-03-15|1969-02-01"},
-		{"mdy", "3/15/2026 1:10 PM|3/15/2026, 13:10:05|3/15/2026 9 AM", "2026-03-15 1:10 PM|2026-03-15 13:10:05|2026-03-15 9 AM"},
+		{"mdy", "3/15/2026 1:10 PM|3/15/2026, 13:10:05|3/15/2026 9 AM", "2026-03-15 13:10|2026-03-15 13:10:05|2026-03-15 09:00"},
+		{"mdy", "3/15/2026 12:05:01 a.m.|3/15/2026 12:05\u202fPM UTC|Sunday, March 15, 2026", "2026-03-15 00:05:01|2026-03-15 12:05 UTC|2026-03-15"},
+		{"dmy", "15.03.2026|00.00.0000", "2026-03-15|00.00.0000"},
 		{"mdy", "15-Mar-26|Sept. 5, 2026|5 MAY 2026|2026/3/5|2026.03.05", "2026-03-15|2026-09-05|2026-05-05|2026-03-05|2026-03-05"},
 		{"dmy", "1/2/2027|2026-04-01T08:00:00Z", "2027-02-01|2026-04-01T08:00:00Z"},
 
@@ -94,12 +103,30 @@ func TestColumns(t *testing.T) {
 	}
 }
 
-// One cell that does not fit keeps the whole column as it is, wherever that cell is.
+// One version keeps the whole column as it is, wherever that cell is.
 func TestLateMisfit(t *testing.T) {
 	for _, at := range []int{0, 101, 5000} {
 		cells := slices.Insert(slices.Repeat([]string{"1.200"}, 5000), at, "1.2.3")
 		if got, _ := convertColumn(",", cells); got != strings.Join(cells, "|") {
 			t.Errorf("with a version in row %d, the column begins with %.20q", at, got)
+		}
+	}
+}
+
+// A footnote among many cells stays as it is. A cell that contradicts the others keeps them all.
+func TestOneOddCell(t *testing.T) {
+	for _, test := range []struct{ value, cell, odd, want string }{
+		{",", "13.400", "see note 3", "13400"},
+		{",", "1.200,50", "12.5", "1200.50"},
+		{"dmy", "15.03.2026", "Stand: 26.04.2020", "2026-03-15"},
+		{"dmy", "15.03.2026", "30.02.2026", "2026-03-15"},
+		{"dmy", "15.03.2026", "03.15.2026", "15.03.2026"},
+		{".", "$1,200", "€5", "$1,200"},
+		{".", "1,200.50", "1.200,50", "1,200.50"},
+	} {
+		got, warns := convertColumn(test.value, append(slices.Repeat([]string{test.cell}, fitsPerMisfit), test.odd))
+		if want := strings.Repeat(test.want+"|", fitsPerMisfit) + test.odd; got != want || !warns {
+			t.Errorf("with %q = %q, warning: %v; want %q and a warning", test.value, got, warns, want)
 		}
 	}
 }
@@ -174,7 +201,7 @@ func TestJSONValues(t *testing.T) {
 }
 
 func FuzzCell(f *testing.F) {
-	for _, seed := range []string{"($1,200.50)", "1.200,- €", "1,5E+03", "15. 3. 26, 9:30", "Mar 5, 2026", `{"a":["1,5"]}`} {
+	for _, seed := range []string{"($1,200.50)", "1.200,- €", "1,5E+03", "0E0,0", "15. 3. 26, 9:30", "Mar 5, 2026", `{"a":["1,5"]}`} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, cell []byte) {

@@ -160,7 +160,7 @@ func (g *Guard) process(rows []byte) []byte {
 		return nil
 	}
 	if g.isTSV && !g.isProven && dependsOnTSVStyle(rows) {
-		rows, g.isProven = g.proveEscapes(rows), true
+		rows, g.isProven = g.proveEscapes(rows)
 	}
 
 	switch g.phase {
@@ -172,25 +172,25 @@ func (g *Guard) process(rows []byte) []byte {
 	return rows
 }
 
-// proveEscapes signs the first of the rows that depends on the quoting style, unless it has a proof
+// proveEscapes signs the first of the rows that has more than plain escapes, unless it has a proof
 // of its own, as C:\\temp has. In a table of one column, only a signature tells TSV from CSV.
-func (g *Guard) proveEscapes(rows []byte) []byte {
+func (g *Guard) proveEscapes(rows []byte) (_ []byte, isProven bool) {
 	r := row{dialect: g.dialect}
 	at := 0
 	for line := range bytes.Lines(rows) {
-		if !dependsOnTSVStyle(line) {
-			at += len(line)
-			continue
+		if dependsOnTSVStyle(line) {
+			_, _, fault := r.split(line)
+			hasColumns := len(r.fields) > 1
+			if fault != nil || r.isSigned(line) || (hasColumns && r.provesDialect(line)) {
+				return rows, true
+			}
+			if !hasColumns || !hasOnlyPlainEscapes(line) {
+				return slices.Concat(rows[:at], signedLine(r.fields), rows[at+len(line):]), true
+			}
 		}
-
-		_, _, fault := r.split(line)
-		hasProof := r.isSigned(line) || (len(r.fields) > 1 && r.provesDialect(line))
-		if fault != nil || hasProof {
-			break
-		}
-		return slices.Concat(rows[:at], signedLine(r.fields), rows[at+len(line):])
+		at += len(line)
 	}
-	return rows
+	return rows, false
 }
 
 // processHead reads back the head of the table. It returns the text to write for it, and the phase

@@ -113,13 +113,21 @@ func (t *Reader) findCandidate(search *headerSearch) candidate {
 
 	c := candidate{leadingRow: search.rows[i], isBelowTitle: i > 0, isLast: i == len(search.rows)-1}
 	// A listing, which is the output of list -v, has no header.
-	if t.IsListing {
+	if t.IsListing && !t.startsWithTitles() {
 		c.verdict = likelyRecord
 	} else {
 		c.verdict = t.judgeRow(c.at)
 	}
 	return c
 }
+
+// startsWithTitles reports whether a file that is named as a table is in the order of a listing only
+// because capitals sort first: both cells of its first row begin with one, and the next key does not.
+func (t *Reader) startsWithTitles() bool {
+	return t.IsNamedTable && !t.Opt.IsQueried && titlesAboveKeys().Match(t.sampleText())
+}
+
+var titlesAboveKeys = codec.LazyRegexp(`^\p{Lu}\p{Ll}[^\t\n]*\t\p{Lu}[^\t\n]*\n\p{Ll}`)
 
 // assumePairs takes the two columns of the table for keys and values. Every row is then a record,
 // unless the first is a well-known header.

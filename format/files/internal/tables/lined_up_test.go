@@ -23,13 +23,16 @@ func TestLinedUpTableLosesItsPadding(t *testing.T) {
 		"name  ,n\nZürich,1\nBern  ,2\n":                        `Zürich={"n":"1"} Bern={"n":"2"}`,
 		"name  ,n\n東京  ,1\n":                                    `東京={"n":"1"}`,
 		"name     ,n\n\" a \"    ,\"1 \" \nb        ,C:\\dir\n": ` a ={"n":"1 "} b={"n":"C:\\dir"}`,
+		"name,state,n\nfig    ,open   ,12\napricot,shipped,7\n": fruit,
+		"name,state,n\nfig,open   ,12\napricot,shipped,7\n":     fruit,
 
 		// These tables are not lined up.
-		"name,n\nfig ,1\n":                 `fig ={"n":"1"}`,
-		"name,n\nfig  , 1 \napricot ,2\n":  `fig  ={"n":" 1 "} apricot ={"n":"2"}`,
-		"name,n\nkiwi, 1 \nplum,2 \n":      `kiwi={"n":" 1 "} plum={"n":"2 "}`,
-		"name, n\nfig  , 1 \napricot, 2\n": `fig  ={"n":"1 "} apricot={"n":"2"}`,
-		"name,n\n\"a \",1\n\" b\",2\n":     `a ={"n":"1"}  b={"n":"2"}`,
+		"name,shown\nkiwi,foo: \nplum,bar> \n": `kiwi={"shown":"foo: "} plum={"shown":"bar> "}`,
+		"name,n\nfig ,1\n":                     `fig ={"n":"1"}`,
+		"name,n\nfig  , 1 \napricot ,2\n":      `fig  ={"n":" 1 "} apricot ={"n":"2"}`,
+		"name,n\nkiwi, 1 \nplum,2 \n":          `kiwi={"n":" 1 "} plum={"n":"2 "}`,
+		"name, n\nfig  , 1 \napricot, 2\n":     `fig  ={"n":"1 "} apricot={"n":"2"}`,
+		"name,n\n\"a \",1\n\" b\",2\n":         `a ={"n":"1"}  b={"n":"2"}`,
 	} {
 		for _, separator := range []string{",", ";", "|"} {
 			filetest.CheckImport(t, files.ImportOptions{Key: "name"}, strings.ReplaceAll(table, ",", separator), want)

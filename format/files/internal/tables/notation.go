@@ -3,43 +3,78 @@ package tables
 import (
 	"slices"
 
+	"kvsh/format/files/internal/codec"
 	"kvsh/format/files/internal/notation"
 )
 
 // This file passes the cells of the current row to package notation, for --decimal and --dates.
 
-// notationColumns returns an entry for each column of the table, which is nil if its cells are
-// neither surveyed nor converted.
-func (t *Reader) notationColumns() []*notation.Column {
-	// A ragged table gains columns as it is read.
-	for i := column(len(t.buf.notations)); int(i) < len(t.cols.names); i++ {
-		var c *notation.Column
-		isKey := i == t.cols.key.plain || slices.Contains(t.cols.keyParts, i)
-		if isKey || t.Opt.MakesObjects() || i == t.cols.value.plain || slices.Contains(t.cols.expiries, i) {
-			c = t.Opt.Notations.Named(t.cols.names[i], isKey)
-		}
-		t.buf.notations = append(t.buf.notations, c)
-	}
-	return t.buf.notations
+// A notationPass links the columns of a table to those of a survey.
+type notationPass struct {
+	survey  *notation.Columns
+	columns []*notation.Column // nil for a column whose cells are neither surveyed nor converted
+	rows    int                // how many have been surveyed
 }
 
-// surveyRow adds the cells of the current row to the survey, in place of emitting a record.
-func (t *Reader) surveyRow() {
-	for i, c := range t.notationColumns() {
+// columnsOf returns p.columns, with an entry for each column of the table.
+func (t *Reader) columnsOf(p *notationPass) []*notation.Column {
+	// A ragged table gains columns as it is read.
+	for i := column(len(p.columns)); int(i) < len(t.cols.names); i++ {
+		var c *notation.Column
+		if t.isKeyColumn(i) || t.Opt.MakesObjects() || i == t.cols.value.plain || slices.Contains(t.cols.expiries, i) {
+			c = p.survey.Named(t.cols.names[i], t.isKeyColumn(i))
+		}
+		p.columns = append(p.columns, c)
+	}
+	return p.columns
+}
+
+func (t *Reader) isKeyColumn(c column) bool {
+	return c == t.cols.key.plain || slices.Contains(t.cols.keyParts, c)
+}
+
+// surveyRow adds the cells of the current row to a survey.
+func (t *Reader) surveyRow(p *notationPass) {
+	for i, c := range t.columnsOf(p) {
 		c.Observe(t.fields[i])
 	}
-	t.Out.HasRecords = true
+	p.rows++
 }
 
 // convertRow replaces the amounts and dates of the current row.
 func (t *Reader) convertRow() {
 	cells := t.buf.convertedCells[:0]
-	for i, c := range t.notationColumns() {
+	for i, c := range t.columnsOf(&t.notations) {
 		start := len(cells)
 		var ok bool
-		if cells, ok = c.Convert(cells, t.fields[i]); ok {
-			t.fields[i] = cells[start:len(cells):len(cells)]
+		if cells, ok = c.Convert(cells, t.fields[i]); !ok {
+			continue
 		}
+
+		converted := cells[start:len(cells):len(cells)]
+		if t.Report.UnconvertedKey == "" && t.isKeyColumn(column(i)) && !slices.Equal(converted, t.fields[i]) {
+			t.Report.UnconvertedKey = string(t.currentKey())
+		}
+		t.fields[i] = converted
 	}
 	t.buf.convertedCells = cells
+}
+
+// currentKey returns the key of the current row, which must not be numbered.
+func (t *Reader) currentKey() []byte {
+	if t.cols.hasCompositeKey() {
+		return t.joinKeyParts()
+	}
+	return t.cols.key.plain.cellIn(t.fields)
+}
+
+// warnOfThousands warns if the first rows show that the table needs --decimal, because no query could
+// tell later that 13.400 is no fraction.
+func (t *Reader) warnOfThousands() {
+	if t.commaCheck.survey == nil {
+		return
+	}
+	if text := t.commaCheck.survey.Misreading(); text != "" {
+		t.Report.Warn(codec.Warning{Text: text})
+	}
 }

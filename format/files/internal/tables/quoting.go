@@ -186,6 +186,7 @@ func (t *Reader) listingQuoting() quotingChoice {
 //	one                                   that style
 //	several, and a quoted header          double
 //	several, and the option --format tsv  backslash, as kvsh writes TSV
+//	several, and only plain escapes       backslash
 //	several, in a merge                   backslash, as a guess, unless the sample looks foreign
 //	several, far into the file            backslash, as a guess
 //	several                               an error that lists them
@@ -199,7 +200,7 @@ func (t *Reader) tsvQuoting() (quotingChoice, error) {
 		return t.tsvChoice(plausible[0]), nil
 	case slices.Contains(plausible, double) && t.hasQuotedHeader():
 		return t.tsvChoice(double), nil
-	case slices.Contains(plausible, backslash) && t.isTSVRequested():
+	case slices.Contains(plausible, backslash) && (t.isTSVRequested() || t.mayBeTableExport()):
 		return t.tsvChoice(backslash), nil
 	case slices.Contains(plausible, backslash) && t.mayGuessEscapes():
 		choice := t.tsvChoice(backslash)
@@ -210,6 +211,12 @@ func (t *Reader) tsvQuoting() (quotingChoice, error) {
 }
 
 func (t *Reader) isTSVRequested() bool { return t.Kind == TSV && t.FormatGiven }
+
+// mayBeTableExport reports whether the sample may be an export with --key or --number that needed no
+// signature.
+func (t *Reader) mayBeTableExport() bool {
+	return t.Opt.SelectsFields() && hasOnlyPlainEscapes(t.sampleText())
+}
 
 // mayGuessEscapes reports whether ambiguous TSV is read with backslash escapes instead of being
 // refused.
@@ -247,7 +254,8 @@ func (t *Reader) reviewQuoting() error {
 	chosen := t.sampleWith(t.dialect)
 	literal := t.sampleWith(t.withQuoting(styleNone))
 	// The style is a guess if no field proves it, and literal text gives rows that are as regular.
-	if !chosen.isConclusive && literal.regularity() >= chosen.regularity() {
+	isProven := chosen.isConclusive || (t.backslashes && t.mayBeTableExport())
+	if !isProven && literal.regularity() >= chosen.regularity() {
 		t.quoting.isGuess = true
 	}
 	return nil

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 
 	"kvsh/format"
+	"kvsh/format/charset"
 	"kvsh/format/files/internal/codec"
-	"kvsh/format/files/internal/notation"
 )
 
 // This file converts the current row of a Reader to a record. If the options select fields (--key,
@@ -32,8 +32,7 @@ type recordBuffers struct {
 	value      []byte   // a value that was decoded from base64, or built as a JSON object
 	names      codec.NameEncoder
 
-	notations      []*notation.Column // see notationColumns
-	convertedCells []byte             // the amounts and dates of the row, one after another
+	convertedCells []byte // the amounts and dates of the row, one after another
 }
 
 // importRow converts the current row to a record and emits it.
@@ -51,9 +50,13 @@ func (t *Reader) importRow() error {
 			t.fields[i] = bytes.TrimPrefix(t.fields[i], []byte{format.SheetMark})
 		}
 	}
-	if notations := t.Opt.Notations; notations != nil {
-		if !notations.IsDecided() {
-			t.surveyRow()
+	if t.commaCheck.survey != nil && t.commaCheck.rows < SampleRows {
+		t.surveyRow(&t.commaCheck)
+	}
+	if survey := t.notations.survey; survey != nil {
+		if !survey.IsDecided() {
+			t.surveyRow(&t.notations)
+			t.Out.HasRecords = true // The survey needs no record.
 			return nil
 		}
 		t.convertRow()
@@ -255,7 +258,11 @@ func (t *Reader) encodeObject(fields [][]byte) ([]byte, error) {
 			continue
 		}
 		if !isKnownValid && !utf8.Valid(field) {
-			return nil, t.In.EncodingError()
+			e := t.In.EncodingError()
+			if t.Opt.Encoding == charset.Bytes {
+				e.Reason += ", which JSON cannot hold; --value stores one column as it is"
+			}
+			return nil, e
 		}
 
 		object = t.buf.names.Append(object, i, t.cols.names[i])

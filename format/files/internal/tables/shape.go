@@ -88,10 +88,12 @@ func (t *Reader) judgeRow(at int) rowVerdict {
 
 // mayBeReorderedListing reports whether the table may be the output of list -v in another order
 // than that of its keys. Nothing in the text tells such a listing from a table with a header. So
-// input counts as a table if it is named as one, or lacks the LF line endings of a listing.
+// input counts as a table if it is named as one, or lacks the LF line endings of a listing. A query
+// cannot ask, and keeps the row; see Report.PossibleColumns.
 func (t *Reader) mayBeReorderedListing() bool {
 	hasCR := t.EndsInCR || bytes.Contains(t.sampleText(), []byte("\r\n"))
-	return t.separator == '\t' && !t.Opt.SelectsFields() && !t.IsNamedTable && !hasCR
+	mayBeListing := t.Opt.IsQueried || (!t.IsNamedTable && !hasCR)
+	return t.separator == '\t' && !t.Opt.SelectsFields() && mayBeListing
 }
 
 // columnShapes are the shapes in one column of a sample.

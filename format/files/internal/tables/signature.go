@@ -7,15 +7,17 @@ import (
 	"unicode/utf8"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 )
 
 // The cell CORP\nancy has a line feed if kvsh has exported it, and a backslash if a spreadsheet has.
-// A table that export --key writes has no header by which to tell. So the export signs the first
-// line that has an escape or a cell that begins with a quote. It spells one character of that line
-// as \xHH, which means the same to a reader of escapes, but which other writers do not choose:
+// A table that export --key writes has no header by which to tell. Import decodes plain escapes, as
+// Miller, psql and mysql do; see hasOnlyPlainEscapes. The export signs the first line that needs
+// more. It spells one character of that line as \xHH, which means the same to a reader of such
+// escapes, but which other writers do not choose:
 //
 //	the line has                 unsigned    signed         which character
-//	\t, \n, \r, \\ or a quote    a\nb\nc     a\x0ab\nc      the first of these
+//	\t, \n, \r, \\ or a quote    AB\nc       AB\x0ac        the first of these
 //	only other escapes           red\x1b[0m  \x72ed\x1b[0m  the first plain one of that cell
 //
 // If that cell has no plain character, the first of the line serves. The reader accepts a signature
@@ -29,6 +31,16 @@ func dependsOnTSVStyle(lines []byte) bool {
 		return true
 	}
 	return bytes.Contains(lines, []byte("\t\"")) || bytes.Contains(lines, []byte("\n\""))
+}
+
+// mayBeLiteral matches a backslash that may stand for itself, because it begins no escape that all
+// readers know, or as in CORP\nancy, docs\notes.txt and $\times$. It also matches a cell that begins
+// with a quote, and a CR, which an export never has.
+var mayBeLiteral = codec.LazyRegexp(`\\[^ntr\\]|[A-Z]{2}\\[ntr][a-z]|\\[ntr]\w+(?:\.[a-z]{2,4}\b|[{$/])|[${]\\|(?:^|[\t\n])"|\r`)
+
+// hasOnlyPlainEscapes reports whether the backslashes in lines of TSV are very likely escapes.
+func hasOnlyPlainEscapes(lines []byte) bool {
+	return !mayBeLiteral().Match(lines) && !codec.HasWindowsPath(lines, false)
 }
 
 // isSigned reports whether the current row, which was split from line, is the signed header or

@@ -133,10 +133,12 @@ func isRecordOf(r files.Record, o files.ImportOptions, names, row []string) bool
 
 func TestSignature(t *testing.T) {
 	for cell, want := range map[string]string{
-		"a\nb\nc":         "1\t" + `a\x0ab\nc`,
+		"a\nb\nc":         "1\t" + `a\nb\nc`,
+		"one\ttwo":        "1\t" + `one\ttwo`,
+		"CORP\nancy":      "1\t" + `CORP\x0aancy`,
 		`"Heroes"`:        "1\t" + `\x22Heroes"`,
 		`C:\new`:          "1\t" + `C:\\new`,
-		`["C:\\new"]`:     "1\t" + `["C:\x5c\\new"]`,
+		`["C:\\new"]`:     "1\t" + `["C:\\\\new"]`,
 		"red\x1b[0m":      "1\t" + `\x72ed\x1b[0m`,
 		"\x1a":            `\x31` + "\t" + `\x1a`,
 		"12\" Ha\u00adus": "1\t12\" Ha\u00adus",
@@ -155,6 +157,7 @@ func TestSignature(t *testing.T) {
 func TestForeignTSVIsNotSigned(t *testing.T) {
 	for _, row := range []string{
 		`C:\new\table` + "\n", `CORP\nancy` + "\n", `bin\x64\release` + "\n", `\x64\new` + "\n", `C:\x86\new` + "\n",
+		`docs\notes.txt` + "\n", `$\times$` + "\n", `\textbf{a}` + "\n", `one\ntwo` + "\r\n",
 		`b'\x00\x01'` + "\n", `\x1b[0m` + "\n", `\x48656c6c6f` + "\n", `caf\xc3\xa9` + "\n", `{\x22a\x22:1}` + "\n",
 
 		// A spreadsheet has saved this export again, so other rows may have been typed in.

@@ -1,0 +1,113 @@
+package notation
+
+import (
+	"bytes"
+
+	"kvsh/format/field"
+)
+
+// A cell with a digit either fits a notation or is a misfit. A cell without one, such as NA, does
+// not count. A column is converted if some cell needs it, and no misfit shows that the column holds
+// something else. A few other misfits stay as they are, so that a footnote in one night's file does
+// not change the form of every stored record. With the decimal mark ",":
+//
+//	cells                               result
+//	13.400  870,50  NA                  converted
+//	20 amounts, and "see note 3"        converted, except for the note
+//	2 amounts, and "see note 3"         stays, and nearly fits
+//	20 amounts in €, and $5             stays, and nearly fits
+//	20 cells like 1.200, and 1.2.3      stays, as versions
+
+// fitsPerMisfit is how many cells must fit for each misfit that a converted column has.
+const fitsPerMisfit = 9
+
+// A tally counts the cells of a column that fit a notation.
+type tally struct {
+	notation      Notation
+	fits, misfits int64
+
+	// These describe the cells that fit; see reading.
+	hasEvidentCell, hasClearCell bool
+	signed                       int64  // how many have isSigned
+	misreadCell                  []byte // an evident one that a query would take for another number, such as 13.400
+	unit                         []byte // the unit of those that have one
+	lacksUnit                    bool   // one of them has no unit
+
+	// These describe the misfits.
+	firstMisfit   []byte // the first that conflicts, or else the first of all
+	hasConflict   bool   // one has another unit, or is evidently in the opposite notation
+	hasCodeMisfit bool   // one looks like a version, an address or a list of numbers
+}
+
+func (t *tally) add(cell []byte, scratch *[]byte) {
+	var r reading
+	*scratch, r = t.notation.parse((*scratch)[:0], cell)
+	if !r.fits || !t.addUnit(r.unit) {
+		t.addMisfit(cell, r.fits, scratch)
+		return
+	}
+
+	t.fits++
+	if r.isSigned {
+		t.signed++
+	}
+	t.hasEvidentCell = t.hasEvidentCell || r.isEvident
+	t.hasClearCell = t.hasClearCell || r.isClear
+	if r.isEvident && t.misreadCell == nil && t.notation.Value == "," && field.IsNumber(cell) {
+		t.misreadCell = bytes.Clone(cell)
+	}
+}
+
+func (t *tally) addMisfit(cell []byte, hasOtherUnit bool, scratch *[]byte) {
+	t.misfits++
+	t.hasCodeMisfit = t.hasCodeMisfit || isVersionLike(cell) || len(bytes.Trim(cell, ".,0123456789")) == 0
+	if t.hasConflict {
+		return
+	}
+
+	var opposite reading
+	*scratch, opposite = t.notation.opposite().parse((*scratch)[:0], cell)
+	t.hasConflict = hasOtherUnit || opposite.isEvident
+	if t.misfits == 1 || t.hasConflict {
+		t.firstMisfit = bytes.Clone(cell)
+	}
+}
+
+// addUnit reports whether a cell with a unit, or with none, is still comparable with the earlier
+// cells once the units are dropped. A statement often shows the currency in only some rows, but 5%
+// beside 5 means something else.
+func (t *tally) addUnit(unit []byte) bool {
+	switch {
+	case unit == nil:
+		t.lacksUnit = true
+	case t.unit == nil:
+		t.unit = bytes.Clone(unit)
+	case !bytes.Equal(unit, t.unit):
+		return false
+	}
+	return !t.lacksUnit || string(t.unit) != percent
+}
+
+// isHopeless reports whether so few cells fit that the rest of the column is not worth parsing.
+func (t *tally) isHopeless() bool { return t.misfits > 100 && t.misfits > 10*t.fits }
+
+func (t *tally) allFit() bool { return t.fits > 0 && t.misfits == 0 }
+
+// needsConverting reports whether some cell that fits needs converting. (80) does beside plain
+// numbers, whereas a column of only (1) and (2) has footnotes.
+func (t *tally) needsConverting() bool {
+	return t.hasEvidentCell || (t.signed > 0 && t.signed < t.fits)
+}
+
+// mayBeCodes reports whether the cells that fit may be versions or addresses that do so by chance.
+func (t *tally) mayBeCodes() bool { return t.hasCodeMisfit && !t.hasClearCell }
+
+func (t *tally) isConvertible() bool {
+	hasFewMisfits := t.misfits*fitsPerMisfit <= t.fits
+	return t.needsConverting() && hasFewMisfits && !t.hasConflict && !t.mayBeCodes()
+}
+
+// nearlyFits reports whether a column seems meant to be converted, but has cells that prevent it.
+func (t *tally) nearlyFits() bool {
+	return t.needsConverting() && !t.isConvertible() && t.fits >= t.misfits && (t.hasConflict || !t.mayBeCodes())
+}
