@@ -75,12 +75,13 @@ func (m *Importer) withNotations(yield func(Record, error) bool) func(Record, er
 	}
 }
 
-// UnconvertedKey returns the first key that Dates has changed, as the input spells it, or "".
-func (m *Importer) UnconvertedKey() string { return m.job.Report.UnconvertedKey }
+// UnconvertedKeys returns the first and the latest key that Dates has changed, as the input spells
+// them. It is empty if there is none.
+func (m *Importer) UnconvertedKeys() [][]byte { return m.job.Report.UnconvertedKeys }
 
 // reportNotations says which columns are converted, and warns of those that nearly were.
 func (m *Importer) reportNotations() {
-	if m.Notations == nil {
+	if m.Notations == nil || !m.Notations.IsDecided() {
 		return
 	}
 	for _, kind := range []struct{ flag, value, noun string }{

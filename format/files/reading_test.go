@@ -148,9 +148,9 @@ func TestReading(t *testing.T) {
 
 // An ambiguous field far into a TSV file is read with backslash escapes, and the user is told.
 func TestLateAmbiguousField(t *testing.T) {
-	file := "id\tpath\n" + strings.Repeat("1\tplain\n", tables.SampleRows) + "2\tCORP\\tom\n"
+	file := "id\tpath\n" + strings.Repeat("1\tplain\n", tables.SampleRows) + "2\ta\\tb\n"
 	records, said := filetest.ImportSaying(t, file, files.ImportOptions{Key: "id", Value: "path"})
-	if got := filetest.Show(records[tables.SampleRows:]); got != "2=CORP\tom" || !strings.HasSuffix(said, "(doubtful)") {
+	if got := filetest.Show(records[tables.SampleRows:]); got != "2=a\tb" || !strings.HasSuffix(said, "(doubtful)") {
 		t.Errorf("import = %q with %q, want a tab and a doubt", got, said)
 	}
 }

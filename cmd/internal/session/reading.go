@@ -15,7 +15,7 @@ import (
 // no data file, --encoding is about the scripts instead. Import has flags of its own by these names,
 // so that it does not inherit those of a script.
 
-// CheckReading refuses a value of these flags that is invalid, or that the line would ignore. If they
+// CheckReading refuses a value of these flags that is invalid, or a line that reads no file. If they
 // precede an import, it hands them to that command. c is the root command if the line runs scripts or
 // the shell.
 func (s *Session) CheckReading(c *cobra.Command, operands []string) error {

@@ -32,8 +32,9 @@ type Report struct {
 	// files.Importer.PossibleColumns.
 	PossibleColumns []string
 
-	// UnconvertedKey is the first key whose date was converted, as the input spells it.
-	UnconvertedKey string
+	// UnconvertedKeys has the first and the latest key whose date was converted, as the input spells
+	// them, or is empty.
+	UnconvertedKeys [][]byte
 
 	// Duplicates maps the name of a column to the names that later columns of that name were given.
 	Duplicates map[string][]string
@@ -88,11 +89,15 @@ func (r *Report) UseAsExpiry(name string) {
 	}
 }
 
-// NoteConvertedKey sets UnconvertedKey, if this is the first key that a conversion has changed.
+// NoteConvertedKey updates UnconvertedKeys, if a conversion has changed a key.
 func (r *Report) NoteConvertedKey(before, after []byte) {
-	if r.UnconvertedKey == "" && !bytes.Equal(before, after) {
-		r.UnconvertedKey = string(before)
+	if bytes.Equal(before, after) {
+		return
 	}
+	if r.UnconvertedKeys == nil {
+		r.UnconvertedKeys = [][]byte{bytes.Clone(before), nil}
+	}
+	r.UnconvertedKeys[1] = append(r.UnconvertedKeys[1][:0], before...)
 }
 
 // AssumeLog notes that the records are replayed as changes, because they look like the output of
@@ -120,6 +125,7 @@ const (
 	FieldsLeftOut                  // lists Report.DroppedFields
 	KeysLeftOut                    // lists the Redis keys that cannot be stored
 	IncompleteResponse             // the response of an API has further pages, or reports a failure
+	PossibleThousands              // a column may need --decimal
 )
 
 // Warn adds a warning, unless it is there already.

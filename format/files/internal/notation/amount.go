@@ -63,7 +63,8 @@ func appendAmount(dst, cell []byte, mark byte) (_ []byte, r reading) {
 	case isRespelled, hasDecimals && (r.isSigned || r.unit != nil):
 		r.isEvident = true
 	case r.unit != nil: // RM 101 and CAD-100 may be a room and an order.
-		r.isEvident = len(prefix) == 0 || !isLetter(r.unit[len(r.unit)-1])
+		isCurrencyCode := len(r.unit) == len("CHF") && bytes.HasSuffix(prefix, []byte{' '})
+		r.isEvident = len(prefix) == 0 || !isLetter(r.unit[len(r.unit)-1]) || isCurrencyCode
 	}
 	r.isClear = r.isEvident && (hasDecimals || r.unit != nil)
 	return dst, r

@@ -238,33 +238,27 @@ func (cs *Columns) Obstacles() (texts []string) {
 		switch given := &candidate.given; {
 		case c.chosen == given && given.misfits > 0:
 			texts = append(texts, c.describeMisfit(given)+"; "+format.Plural(given.misfits, "such cell")+" left unconverted")
-		case c.chosen == nil && (given.nearlyFits() || candidate.provesOpposite()):
+		case c.chosen == nil && (given.mostlyFits() || given.nearlyFits() || candidate.provesOpposite()):
 			texts = append(texts, c.describeMisfit(given)+", so that column was not converted")
 		}
 	}
 	return texts
 }
 
-// Misreading describes a cell such as 13.400 that queries would take for a fraction, although
-// another column has decimal commas. It returns "" if there is none. cs must survey the mark ",".
-func (cs *Columns) Misreading() string {
+// MisreadColumn returns the name of a column with cells such as 13.400, which queries would take for
+// fractions although another column has decimal commas. cs must survey the mark ",".
+func (cs *Columns) MisreadColumn() (name string, ok bool) {
 	var hasDecimalComma bool
-	var text string
 	for c, candidate := range cs.allCandidates {
-		given := &candidate.given
-		switch {
+		switch given := &candidate.given; {
 		case !given.allFit():
 		case given.hasClearCell:
-			hasDecimalComma = hasDecimalComma || candidate.provesGiven()
-		case given.misreadCell != nil && text == "":
-			text = fmt.Sprintf("%s in the column %s counts as a fraction, although other columns have decimal commas; %s reads it as thousands",
-				format.QuoteStart(given.misreadCell), format.QuoteStart([]byte(c.name)), given.notation)
+			hasDecimalComma = hasDecimalComma || (given.hasPrice && candidate.provesGiven())
+		case given.misreadCell != nil && name == "":
+			name = c.name
 		}
 	}
-	if !hasDecimalComma {
-		return ""
-	}
-	return text
+	return name, name != "" && hasDecimalComma
 }
 
 // Convert appends the converted form of a cell to dst. If the cell stays as it is, Convert returns

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"time"
+	"unicode"
 
 	"kvsh/format/field"
 )
@@ -157,8 +158,12 @@ func appendTime(dst, text []byte) (_ []byte, ok bool) {
 		afterMinutes := bytes.TrimLeft(rest, ":.0123456789")
 		minutes, rest = rest[:len(rest)-len(afterMinutes)], afterMinutes
 	}
-	rest, isPM, isTwelveHour := field.CutMeridiem(rest)
-	if isTwelveHour && hour.value <= 12 {
+	// Only a zone may follow AM or PM, because Amsterdam begins in the same way.
+	zone, isPM, isTwelveHour := field.CutMeridiem(rest)
+	isZone := len(zone) == 0 || (zone[0] == ' ' && !bytes.ContainsFunc(zone, unicode.IsLower))
+	isTwelveHour = isTwelveHour && isZone && hour.value <= 12
+	if isTwelveHour {
+		rest = zone
 		hour.value %= 12
 		if isPM {
 			hour.value += 12

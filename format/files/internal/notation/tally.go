@@ -16,7 +16,7 @@ import (
 //	20 amounts, and "see note 3"        converted, except for the note
 //	2 amounts, and "see note 3"         stays, and nearly fits
 //	20 amounts in €, and $5             stays, and nearly fits
-//	20 cells like 1.200, and 1.2.3      stays, as versions
+//	20 cells like 1.200, and 1.2.3      stays, as versions, but mostly fits
 
 // fitsPerMisfit is how many cells must fit for each misfit that a converted column has.
 const fitsPerMisfit = 9
@@ -28,6 +28,7 @@ type tally struct {
 
 	// These describe the cells that fit; see reading.
 	hasEvidentCell, hasClearCell bool
+	hasPrice                     bool   // one is clear, and has a unit or cents, unlike the list 3,7
 	signed                       int64  // how many have isSigned
 	misreadCell                  []byte // an evident one that a query would take for another number, such as 13.400
 	unit                         []byte // the unit of those that have one
@@ -42,7 +43,8 @@ type tally struct {
 func (t *tally) add(cell []byte, scratch *[]byte) {
 	var r reading
 	*scratch, r = t.notation.parse((*scratch)[:0], cell)
-	if !r.fits || !t.addUnit(r.unit) {
+	isZero := string(cell) == "0" // It means the same in every unit.
+	if !r.fits || (!isZero && !t.addUnit(r.unit)) {
 		t.addMisfit(cell, r.fits, scratch)
 		return
 	}
@@ -53,14 +55,19 @@ func (t *tally) add(cell []byte, scratch *[]byte) {
 	}
 	t.hasEvidentCell = t.hasEvidentCell || r.isEvident
 	t.hasClearCell = t.hasClearCell || r.isClear
+	t.hasPrice = t.hasPrice || (r.isClear && (r.unit != nil || endsInCents(cell)))
 	if r.isEvident && t.misreadCell == nil && t.notation.Value == "," && field.IsNumber(cell) {
 		t.misreadCell = bytes.Clone(cell)
 	}
 }
 
+func endsInCents(cell []byte) bool {
+	return len(cell) > len(",00") && cell[len(cell)-len(",00")] == ','
+}
+
 func (t *tally) addMisfit(cell []byte, hasOtherUnit bool, scratch *[]byte) {
 	t.misfits++
-	t.hasCodeMisfit = t.hasCodeMisfit || isVersionLike(cell) || len(bytes.Trim(cell, ".,0123456789")) == 0
+	t.hasCodeMisfit = t.hasCodeMisfit || t.mayBeCode(cell)
 	if t.hasConflict {
 		return
 	}
@@ -71,6 +78,15 @@ func (t *tally) addMisfit(cell []byte, hasOtherUnit bool, scratch *[]byte) {
 	if t.misfits == 1 || t.hasConflict {
 		t.firstMisfit = bytes.Clone(cell)
 	}
+}
+
+// mayBeCode reports whether a misfit looks like a version, an address or a list of numbers.
+func (t *tally) mayBeCode(cell []byte) bool {
+	if t.notation.Flag == DatesFlag && len(cell) == len("31.06.25") && cell[2] == cell[5] {
+		return false // It is a date that does not exist.
+	}
+	isWord := bytes.IndexByte(cell, ' ') < 0
+	return (isWord && isVersionLike(cell)) || len(bytes.Trim(cell, "+-.,0123456789")) == 0
 }
 
 // addUnit reports whether a cell with a unit, or with none, is still comparable with the earlier
@@ -102,10 +118,10 @@ func (t *tally) needsConverting() bool {
 // mayBeCodes reports whether the cells that fit may be versions or addresses that do so by chance.
 func (t *tally) mayBeCodes() bool { return t.hasCodeMisfit && !t.hasClearCell }
 
-func (t *tally) isConvertible() bool {
-	hasFewMisfits := t.misfits*fitsPerMisfit <= t.fits
-	return t.needsConverting() && hasFewMisfits && !t.hasConflict && !t.mayBeCodes()
-}
+// mostlyFits reports whether the column needs converting, and has few misfits.
+func (t *tally) mostlyFits() bool { return t.needsConverting() && t.misfits*fitsPerMisfit <= t.fits }
+
+func (t *tally) isConvertible() bool { return t.mostlyFits() && !t.hasConflict && !t.mayBeCodes() }
 
 // nearlyFits reports whether a column seems meant to be converted, but has cells that prevent it.
 func (t *tally) nearlyFits() bool {

@@ -27,8 +27,7 @@ func (t *Reader) trimmingDialect(separator byte) dialect {
 
 // isLinedUp reports whether the sample is lined up at separator. Its top row is the first of full
 // width, which is normally the header. Most rows below must line up with it. The others may have a
-// cell that is too long for its column, as printf leaves it. A table with a column of fixed width
-// counts too, whatever its header.
+// cell that is too long for its column, as printf leaves it.
 func (t *Reader) isLinedUp(separator byte) bool {
 	if separator == ' ' {
 		return false
@@ -60,25 +59,7 @@ func (t *Reader) isLinedUp(separator byte) bool {
 		return isPadded && 2*count > len(below)
 	}
 	// The last column is often not filled up to its width.
-	return linesUp(len(top)-1) || (hasOuterSpace(top[len(top)-1]) && linesUp(len(top))) || hasFixedWidthColumn(below)
-}
-
-// hasFixedWidthColumn reports whether spaces fill texts of different lengths up to the same width in
-// some column, as in the export of an SQL column of the type CHAR.
-func hasFixedWidthColumn(rows [][][]byte) bool {
-	for i, first := range rows[0] {
-		isFixed, paddings := true, map[int]bool{}
-		for _, cells := range rows {
-			isFixed = isFixed && areEquallyWide(cells[i], first)
-			if text := bytes.Trim(cells[i], " "); isFixed && len(text) > 0 {
-				paddings[len(cells[i])-len(text)] = true
-			}
-		}
-		if isFixed && len(paddings) > 1 {
-			return true
-		}
-	}
-	return false
+	return linesUp(len(top)-1) || (hasOuterSpace(top[len(top)-1]) && linesUp(len(top)))
 }
 
 // rawRows returns the rows of the sample that have the most common number of cells, if that is more

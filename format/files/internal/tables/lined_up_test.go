@@ -23,8 +23,6 @@ func TestLinedUpTableLosesItsPadding(t *testing.T) {
 		"name  ,n\nZürich,1\nBern  ,2\n":                        `Zürich={"n":"1"} Bern={"n":"2"}`,
 		"name  ,n\n東京  ,1\n":                                    `東京={"n":"1"}`,
 		"name     ,n\n\" a \"    ,\"1 \" \nb        ,C:\\dir\n": ` a ={"n":"1 "} b={"n":"C:\\dir"}`,
-		"name,state,n\nfig    ,open   ,12\napricot,shipped,7\n": fruit,
-		"name,state,n\nfig,open   ,12\napricot,shipped,7\n":     fruit,
 
 		// These tables are not lined up.
 		"name,shown\nkiwi,foo: \nplum,bar> \n": `kiwi={"shown":"foo: "} plum={"shown":"bar> "}`,

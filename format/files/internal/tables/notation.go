@@ -3,6 +3,7 @@ package tables
 import (
 	"slices"
 
+	"kvsh/format"
 	"kvsh/format/files/internal/codec"
 	"kvsh/format/files/internal/notation"
 )
@@ -43,21 +44,28 @@ func (t *Reader) surveyRow(p *notationPass) {
 
 // convertRow replaces the amounts and dates of the current row.
 func (t *Reader) convertRow() {
+	columns := t.columnsOf(&t.notations)
+	convertsKey := false
+	for i, c := range columns {
+		convertsKey = convertsKey || (c != nil && t.isKeyColumn(column(i)))
+	}
+	if convertsKey {
+		t.buf.unconvertedKey = append(t.buf.unconvertedKey[:0], t.currentKey()...)
+	}
+
 	cells := t.buf.convertedCells[:0]
-	for i, c := range t.columnsOf(&t.notations) {
+	for i, c := range columns {
 		start := len(cells)
 		var ok bool
-		if cells, ok = c.Convert(cells, t.fields[i]); !ok {
-			continue
+		if cells, ok = c.Convert(cells, t.fields[i]); ok {
+			t.fields[i] = cells[start:len(cells):len(cells)]
 		}
-
-		converted := cells[start:len(cells):len(cells)]
-		if t.Report.UnconvertedKey == "" && t.isKeyColumn(column(i)) && !slices.Equal(converted, t.fields[i]) {
-			t.Report.UnconvertedKey = string(t.currentKey())
-		}
-		t.fields[i] = converted
 	}
 	t.buf.convertedCells = cells
+
+	if convertsKey {
+		t.Report.NoteConvertedKey(t.buf.unconvertedKey, t.currentKey())
+	}
 }
 
 // currentKey returns the key of the current row, which must not be numbered.
@@ -68,13 +76,14 @@ func (t *Reader) currentKey() []byte {
 	return t.cols.key.plain.cellIn(t.fields)
 }
 
-// warnOfThousands warns if the first rows show that the table needs --decimal, because no query could
+// warnOfThousands warns if the first rows suggest that the table needs --decimal, because no query could
 // tell later that 13.400 is no fraction.
 func (t *Reader) warnOfThousands() {
 	if t.commaCheck.survey == nil {
 		return
 	}
-	if text := t.commaCheck.survey.Misreading(); text != "" {
-		t.Report.Warn(codec.Warning{Text: text})
+	if name, ok := t.commaCheck.survey.MisreadColumn(); ok {
+		t.Report.Warn(codec.Warning{Kind: codec.PossibleThousands, Text: "numbers like 1.200 in the column " + format.QuoteStart([]byte(name)) +
+			" count as fractions, although other columns have decimal commas; --decimal , reads them as thousands"})
 	}
 }

@@ -33,6 +33,7 @@ type recordBuffers struct {
 	names      codec.NameEncoder
 
 	convertedCells []byte // the amounts and dates of the row, one after another
+	unconvertedKey []byte
 }
 
 // importRow converts the current row to a record and emits it.

@@ -33,10 +33,17 @@ func dependsOnTSVStyle(lines []byte) bool {
 	return bytes.Contains(lines, []byte("\t\"")) || bytes.Contains(lines, []byte("\n\""))
 }
 
-// mayBeLiteral matches a backslash that may stand for itself, because it begins no escape that all
-// readers know, or as in CORP\nancy, docs\notes.txt and $\times$. It also matches a cell that begins
-// with a quote, and a CR, which an export never has.
-var mayBeLiteral = codec.LazyRegexp(`\\[^ntr\\]|[A-Z]{2}\\[ntr][a-z]|\\[ntr]\w+(?:\.[a-z]{2,4}\b|[{$/])|[${]\\|(?:^|[\t\n])"|\r`)
+// mayBeLiteral matches what makes lines of TSV ambiguous. It leaves the escapes that begin no word,
+// as in "Main St\nOslo", and line breaks within prose, as in "line one\nline two".
+var mayBeLiteral = codec.LazyRegexp(strings.Join([]string{
+	`\\[^ntr\\]`,              // no escape that all readers know
+	`\\[tr][a-z]`,             // src\test, corp\rob
+	`\\n[a-z]\w*(?:[^\w ]|$)`, // app\node_modules, docs\notes.txt
+	`[A-Z]{2}\\n[a-z]`,        // CORP\nancy smith
+	`(?:^|[\s$({])\\n[a-z]`,   // \nu + 1
+	`(?:^|[\t\n])"`,           // a cell that begins with a quote
+	`\r`,                      // a CR, which no export has
+}, "|"))
 
 // hasOnlyPlainEscapes reports whether the backslashes in lines of TSV are very likely escapes.
 func hasOnlyPlainEscapes(lines []byte) bool {

@@ -133,15 +133,18 @@ func isRecordOf(r files.Record, o files.ImportOptions, names, row []string) bool
 
 func TestSignature(t *testing.T) {
 	for cell, want := range map[string]string{
-		"a\nb\nc":         "1\t" + `a\nb\nc`,
-		"one\ttwo":        "1\t" + `one\ttwo`,
-		"CORP\nancy":      "1\t" + `CORP\x0aancy`,
-		`"Heroes"`:        "1\t" + `\x22Heroes"`,
-		`C:\new`:          "1\t" + `C:\\new`,
-		`["C:\\new"]`:     "1\t" + `["C:\\\\new"]`,
-		"red\x1b[0m":      "1\t" + `\x72ed\x1b[0m`,
-		"\x1a":            `\x31` + "\t" + `\x1a`,
-		"12\" Ha\u00adus": "1\t12\" Ha\u00adus",
+		"line one\nline two": "1\t" + `line one\nline two`,
+		"Main St\nOslo\t1":   "1\t" + `Main St\nOslo\t1`,
+		"{\n  1\n}":          "1\t" + `{\n  1\n}`,
+		"a\nb\nc":            "1\t" + `a\x0ab\nc`,
+		"one\ttwo":           "1\t" + `one\x09two`,
+		"CORP\nancy":         "1\t" + `CORP\x0aancy`,
+		`"Heroes"`:           "1\t" + `\x22Heroes"`,
+		`C:\new`:             "1\t" + `C:\\new`,
+		`["C:\\new"]`:        "1\t" + `["C:\x5c\\new"]`,
+		"red\x1b[0m":         "1\t" + `\x72ed\x1b[0m`,
+		"\x1a":               `\x31` + "\t" + `\x1a`,
+		"12\" Ha\u00adus":    "1\t12\" Ha\u00adus",
 	} {
 		file := exportTSV(t, "id", []string{"id", "note"}, [][]string{{"1", cell}})
 		if want = "id\tnote\n" + want + "\n"; file != want {
@@ -157,6 +160,7 @@ func TestSignature(t *testing.T) {
 func TestForeignTSVIsNotSigned(t *testing.T) {
 	for _, row := range []string{
 		`C:\new\table` + "\n", `CORP\nancy` + "\n", `bin\x64\release` + "\n", `\x64\new` + "\n", `C:\x86\new` + "\n",
+		`src\test` + "\n", `build\release` + "\n", `app\node_modules` + "\n", `corp\nancy` + "\n", `\nu + 1` + "\n", `corp\nancy`,
 		`docs\notes.txt` + "\n", `$\times$` + "\n", `\textbf{a}` + "\n", `one\ntwo` + "\r\n",
 		`b'\x00\x01'` + "\n", `\x1b[0m` + "\n", `\x48656c6c6f` + "\n", `caf\xc3\xa9` + "\n", `{\x22a\x22:1}` + "\n",
 
