@@ -14,6 +14,9 @@ import (
 // This file escapes text for JSON output. Beyond what JSON requires, it escapes each character that
 // a terminal would not show as itself. words.Escape finds those characters.
 
+// NeedsNoJSONEscapes reports whether b is ASCII that AppendJSON would only put in quotes.
+func NeedsNoJSONEscapes(b []byte) bool { return words.PlainASCII(b, '"', '\\') == len(b) }
+
 // AppendJSON appends b, which is UTF-8, as a JSON string.
 func AppendJSON(dst, b []byte) []byte {
 	dst = slices.Grow(dst, len(b)+len(`""`))

@@ -267,9 +267,12 @@ func (t *Reader) encodeObject(fields [][]byte) ([]byte, error) {
 		}
 
 		object = t.buf.names.Append(object, i, t.cols.names[i])
-		if field == nil {
+		switch {
+		case field == nil:
 			object = append(object, "null"...)
-		} else {
+		case t.isPlainRow:
+			object = append(append(append(object, '"'), field...), '"')
+		default:
 			object = format.AppendJSON(object, field)
 		}
 	}
