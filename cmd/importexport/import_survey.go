@@ -1,14 +1,27 @@
 package importexport
 
 import (
+	"context"
 	"io"
 	"os"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/engine/vfs"
+	"kvsh/format/files"
 )
 
-// survey reads the whole input for --decimal and --dates, which convert a column only if all of its
+// surveysInBackground starts the survey of a large file beside its import, which saves a third of
+// the time. It returns false unless the import can start over if the survey contradicts it.
+func (l *fileLoader) surveysInBackground(ctx context.Context, file *os.File) bool {
+	canStartOver := canReadTwice(l.name) && l.o.Batch == 0 && !l.s.DB.InTx()
+	if !canStartOver || l.o.surveysFirst {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && info.Size() > files.SurveyedStart && l.o.SurveyInBackground(ctx, file, l.o.Omit)
+}
+
+// survey reads the whole input for --decimal and --dates, which convert a column only if its
 // cells fit. It rewinds a regular file. Any other input is used up, so survey returns a temporary
 // copy of it, which the caller must close. file is the file behind in, or nil.
 func (l *fileLoader) survey(in io.Reader, file *os.File) (copied *vfs.Unlinked, err error) {

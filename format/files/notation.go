@@ -3,8 +3,11 @@ package files
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
+	"math"
 	"strings"
+	"sync"
 
 	"kvsh/format/files/internal/codec"
 	"kvsh/format/files/internal/notation"
@@ -26,7 +29,7 @@ func (o *ImportOptions) Survey(ctx context.Context, r io.Reader, omitted []strin
 		return err
 	}
 	for _, err := range m.Records() {
-		if err != nil {
+		if err != nil && !errors.Is(err, codec.ErrSampleEnd) {
 			return err
 		}
 	}
@@ -40,6 +43,51 @@ func (o *ImportOptions) Survey(ctx context.Context, r io.Reader, omitted []strin
 		codec.Suggest(e, Suggestion{Text: "if " + instead.Describe(), Flags: []string{instead.Flag, instead.Value}})
 	}
 	return e
+}
+
+// SurveyedStart is how many bytes SurveyInBackground reads before it returns.
+const SurveyedStart = 1 << 20
+
+// ErrOtherColumns ends an import whose columns SurveyInBackground has chosen wrongly. The caller must
+// discard the records, call Survey, and import again.
+var ErrOtherColumns = errors.New("the rest of the input has other amounts or dates than its start")
+
+// SurveyInBackground is like Survey, but chooses the columns by the start of the input, and reads all
+// of it on another processor while the import runs. The import checks the choice at its end; see
+// ErrOtherColumns. It returns false if the start is refused or has nothing to convert. The caller must
+// end ctx after the import.
+func (o *ImportOptions) SurveyInBackground(ctx context.Context, r io.ReaderAt, omitted []string) bool {
+	whole := *o
+	if o.Survey(ctx, codec.SampleReader(io.NewSectionReader(r, 0, SurveyedStart), false), omitted) != nil {
+		return false
+	}
+	// The reader of JSON may need more than the start for its first record.
+	if o.Notations.Converted(notation.DecimalFlag) == nil && o.Notations.Converted(notation.DatesFlag) == nil {
+		return false
+	}
+
+	o.Notations.Whole = sync.OnceValue(func() *notation.Columns {
+		if whole.Survey(ctx, io.NewSectionReader(r, 0, math.MaxInt64), omitted) != nil {
+			return nil
+		}
+		return whole.Notations
+	})
+	go o.Notations.Whole()
+	return true
+}
+
+// confirmsColumns waits for a survey in the background, if there is one, and reports whether it has
+// chosen the columns that were converted.
+func (m *Importer) confirmsColumns() bool {
+	if m.Notations == nil || m.Notations.Whole == nil {
+		return true
+	}
+	whole := m.Notations.Whole()
+	if whole == nil || !whole.ConvertLike(m.Notations) {
+		return false
+	}
+	m.Notations = whole // Only it knows all the odd cells.
+	return true
 }
 
 // A contextReader fails once its context has ended.

@@ -3,6 +3,11 @@ package main
 // importMutants weaken the checks that keep an import from losing, leaking or doubling data.
 var importMutants = []mutant{
 	{
+		name: "import: the whole file confirms the columns of its start", promise: "versions and addresses are not taken for amounts", file: "format/files/notation.go",
+		old: "whole == nil || !whole.ConvertLike(m.Notations)", new: "whole == nil",
+		tests: "^TestScripts$/^import_notation_large$",
+	},
+	{
 		name: "import: one version keeps a column as it is", promise: "versions and addresses are not taken for amounts", file: "format/files/internal/notation/tally.go",
 		old: " && !t.hasConflict && !t.mayBeCodes()", new: " && !t.hasConflict",
 		tests: "^TestLateMisfit$",

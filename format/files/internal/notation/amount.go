@@ -3,6 +3,7 @@ package notation
 import (
 	"bytes"
 	"net/netip"
+	"slices"
 	"unicode"
 	"unicode/utf8"
 
@@ -48,8 +49,9 @@ func appendAmount(dst, cell []byte, mark byte) (_ []byte, r reading) {
 		dst = append(dst, '-')
 	}
 
-	dst, r.fits = appendFigure(dst, figure, mark)
-	hasDecimals := bytes.IndexByte(figure, mark) >= 0 || hasDashForCents(suffix, mark)
+	markAt := slices.Index(figure, mark) // A figure is too short for bytes.IndexByte to pay.
+	dst, r.fits = appendFigure(dst, figure, markAt)
+	hasDecimals := markAt >= 0 || hasDashForCents(suffix, mark)
 	isSpacedInteger := !hasDecimals && r.unit == nil && bytes.IndexByte(figure, ' ') > 0
 	if !r.fits || (isSpacedInteger && sign == '+') { // That would be a phone number.
 		return dst, reading{}
@@ -58,7 +60,7 @@ func appendAmount(dst, cell []byte, mark byte) (_ []byte, r reading) {
 	r.isSigned = sign == '-' && !bytes.HasPrefix(cell, []byte{'-'})
 	isRespelled := !bytes.HasSuffix(dst, figure) || hasDashForCents(suffix, mark)
 	switch {
-	case isIPAddress(cell):
+	case !hasDecimals && isIPAddress(cell):
 	case isSpacedInteger && mark == '.': // Where the point is the mark, 110 001 is more often a code.
 	case isRespelled, hasDecimals && (r.isSigned || r.unit != nil):
 		r.isEvident = true
@@ -128,8 +130,12 @@ func isUnit(word []byte) bool { return string(word) == percent || field.IsCurren
 const percent = "%"
 
 // appendFigure appends a figure without its thousands separators, and with a decimal point.
-func appendFigure(dst, figure []byte, mark byte) (_ []byte, ok bool) {
-	integer, fraction, hasMark := bytes.Cut(figure, []byte{mark})
+// markAt is the offset of its decimal mark, or -1.
+func appendFigure(dst, figure []byte, markAt int) (_ []byte, ok bool) {
+	integer, hasMark := figure, markAt >= 0
+	if hasMark {
+		integer = figure[:markAt]
+	}
 	if len(integer) == 0 {
 		dst = append(dst, '0')
 	}
@@ -142,7 +148,7 @@ func appendFigure(dst, figure []byte, mark byte) (_ []byte, ok bool) {
 	}
 
 	// The fraction may end in an exponent, as in 1,5E+03.
-	start := len(dst)
+	start, fraction := len(dst), figure[markAt+1:]
 	dst = append(append(dst, '.'), fraction...)
 	return dst, countDigits(fraction) == len(fraction) || (isDigit(fraction[0]) && field.IsNumber(dst[start-1:]))
 }

@@ -55,15 +55,22 @@ type reading struct {
 }
 
 // parse appends the converted form of a cell that has a digit and no white space around it.
-func (n Notation) parse(dst, cell []byte) ([]byte, reading) {
-	if n.Flag == DecimalFlag {
-		return appendAmount(dst, cell, n.Value[0])
+func (n *Notation) parse(dst, cell []byte) ([]byte, reading) {
+	switch n.Value {
+	case "mdy":
+		return appendDate(dst, cell, false)
+	case "dmy":
+		return appendDate(dst, cell, true)
 	}
-	return appendDate(dst, cell, n.Value == "dmy")
+	return appendAmount(dst, cell, n.Value[0])
 }
 
 // Columns are the columns of one input. After Decide they do not change.
 type Columns struct {
+	// Whole is set if only the start of the input was surveyed. It waits for the survey of all of it,
+	// and returns nil if that has failed.
+	Whole func() *Columns
+
 	notations []Notation
 	omitted   []string
 	byName    map[string]*Column
@@ -230,6 +237,22 @@ func (cs *Columns) Converted(flag string) (names []string) {
 		}
 	}
 	return names
+}
+
+// ConvertLike reports whether two surveys lead to the same result for every cell.
+func (cs *Columns) ConvertLike(other *Columns) bool {
+	for _, flag := range []string{DecimalFlag, DatesFlag} {
+		names := cs.Converted(flag)
+		if !slices.Equal(names, other.Converted(flag)) {
+			return false
+		}
+		for _, name := range names {
+			if !bytes.Equal(cs.byName[name].chosen.unit, other.byName[name].chosen.unit) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // Obstacles describes the cells that do not fit a column which is converted, or seems meant to be.

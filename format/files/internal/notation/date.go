@@ -113,10 +113,17 @@ func cutDatePart(text []byte) (part datePart, rest []byte) {
 
 // cutSeparator reads the separator between two parts, and a space after it. It returns 0 for none.
 func cutSeparator(text []byte) (separator byte, rest []byte) {
-	if len(text) == 0 || strings.IndexByte("/.-, ", text[0]) < 0 {
+	if len(text) < 2 {
 		return 0, text
 	}
-	return text[0], bytes.TrimPrefix(text[1:], []byte{' '})
+	switch separator, rest = text[0], text[1:]; separator {
+	case '/', '.', '-', ',', ' ':
+		if rest[0] == ' ' {
+			rest = rest[1:]
+		}
+		return separator, rest
+	}
+	return 0, text
 }
 
 // fullYear adds the century to a year, as strptime does for %y.

@@ -73,7 +73,8 @@ func (t *tally) addMisfit(cell []byte, hasOtherUnit bool, scratch *[]byte) {
 	}
 
 	var opposite reading
-	*scratch, opposite = t.notation.opposite().parse((*scratch)[:0], cell)
+	other := t.notation.opposite()
+	*scratch, opposite = other.parse((*scratch)[:0], cell)
 	t.hasConflict = hasOtherUnit || opposite.isEvident
 	if t.misfits == 1 || t.hasConflict {
 		t.firstMisfit = bytes.Clone(cell)
