@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"io"
 	"slices"
+	"sync"
 
 	"kvsh/engine"
 	"kvsh/engine/vfs"
@@ -23,6 +24,7 @@ const (
 	fingerprintSize = 16
 	partitionCount  = 256
 	blockSize       = 512 * fingerprintSize
+	batchSize       = 16 << 10 // fingerprints
 )
 
 // A fingerprint stands for one record. A partition holds its fields in this order, little-endian.
@@ -45,7 +47,14 @@ func decodeFingerprint(b []byte) fingerprint {
 // A repeatFinder finds the repeats among the writes of an import. Call add for each write, then
 // count, and then close.
 type repeatFinder struct {
-	seed       maphash.Seed
+	seed maphash.Seed
+
+	// add collects fingerprints in batch. A goroutine distributes the previous batch meanwhile, and
+	// owns all the fields below until distributing is done.
+	batch        []fingerprint
+	distributing sync.WaitGroup
+
+	previous   []fingerprint
 	partitions [partitionCount]partition
 
 	dir      string        // the directory of the temporary file
@@ -93,11 +102,22 @@ func (f *repeatFinder) fingerprintOf(w *engine.Write, number int64) fingerprint 
 
 // add takes the write of the record with the given number.
 func (f *repeatFinder) add(w *engine.Write, number int64) {
-	record := f.fingerprintOf(w, number)
-	p := &f.partitions[record.key%partitionCount]
-	p.tail = record.appendTo(p.tail)
-	if len(p.tail) == blockSize && !f.staysInMemory {
-		f.staysInMemory = f.spill(p) != nil
+	f.batch = append(f.batch, f.fingerprintOf(w, number))
+	if len(f.batch) == batchSize {
+		f.distributing.Wait()
+		f.batch, f.previous = f.previous[:0], f.batch
+		f.distributing.Go(func() { f.distribute(f.previous) })
+	}
+}
+
+// distribute appends fingerprints to their partitions.
+func (f *repeatFinder) distribute(records []fingerprint) {
+	for _, record := range records {
+		p := &f.partitions[record.key%partitionCount]
+		p.tail = record.appendTo(p.tail)
+		if len(p.tail) == blockSize && !f.staysInMemory {
+			f.staysInMemory = f.spill(p) != nil
+		}
 	}
 }
 
@@ -120,6 +140,9 @@ func (f *repeatFinder) spill(p *partition) (err error) {
 
 // count returns the repeats among all writes. It fails only if it cannot read its file.
 func (f *repeatFinder) count() (found repeats, err error) {
+	f.distributing.Wait()
+	f.distribute(f.batch)
+
 	latest := &latestByKey{slots: make([]fingerprint, 16)}
 	block := make([]byte, blockSize)
 	for _, p := range &f.partitions {
@@ -175,6 +198,7 @@ func (k *recentKeys) add(record fingerprint, found *repeats) {
 }
 
 func (f *repeatFinder) close() {
+	f.distributing.Wait()
 	if f.file != nil {
 		f.file.Close()
 	}
