@@ -35,15 +35,15 @@ func dependsOnTSVStyle(lines []byte) bool {
 
 // mayBeLiteral matches what makes lines of TSV ambiguous. It leaves the escapes that begin no word,
 // as in "Main St\nOslo", and line breaks within prose, as in "line one\nline two".
-var mayBeLiteral = codec.LazyRegexp(strings.Join([]string{
-	`\\[^ntr\\]`,              // no escape that all readers know
-	`\\[tr][a-z]`,             // src\test, corp\rob
-	`\\n[a-z]\w*(?:[^\w ]|$)`, // app\node_modules, docs\notes.txt
-	`[A-Z]{2}\\n[a-z]`,        // CORP\nancy smith
-	`(?:^|[\s$({])\\n[a-z]`,   // \nu + 1
-	`(?:^|[\t\n])"`,           // a cell that begins with a quote
-	`\r`,                      // a CR, which no export has
-}, "|"))
+var mayBeLiteral = codec.LazyRegexp(
+	`\\[^ntr\\]|` + // no escape that all readers know
+		`\\[tr][a-z]|` + // src\test, corp\rob
+		`\\n[a-z]\w*(?:[^\w ]|$)|` + // app\node_modules, docs\notes.txt
+		`[A-Z]{2}\\n[a-z]|` + // CORP\nancy smith
+		`(?:^|[\s$({])\\n[a-z]|` + // \nu + 1
+		`(?:^|[\t\n])"|` + // a cell that begins with a quote
+		`\r`, // a CR, which no export has
+)
 
 // hasOnlyPlainEscapes reports whether the backslashes in lines of TSV are very likely escapes.
 func hasOnlyPlainEscapes(lines []byte) bool {
