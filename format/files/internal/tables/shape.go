@@ -49,8 +49,8 @@ const (
 // judgeRow decides whether the row at offset at in the window (the buffered input) is a record or a
 // header. The majority of votes decides, and a tie makes the row a record.
 //
-// If no column votes, the row is a header, with one exception. In two columns that list -v may have
-// printed, it is a record unless its first cell is a name such as id.
+// If no column votes, the row is a header, with one exception. In two columns of TSV that may be keys
+// and values, it is a record unless its first cell is a name such as id.
 func (t *Reader) judgeRow(at int) rowVerdict {
 	shapes, firstCell := t.sampleShapes(at)
 
@@ -78,7 +78,9 @@ func (t *Reader) judgeRow(at int) rowVerdict {
 
 	isRecord := forRecord >= forHeader
 	if forRecord+forHeader == 0 {
-		isRecord = len(shapes) == 2 && t.mayBeReorderedListing() && !codec.IsIDName(firstCell)
+		isTwoColumnTSV := len(shapes) == 2 && t.separator == '\t' && !t.Opt.SelectsFields()
+		mayBePairs := isTwoColumnTSV && (t.mayBeReorderedListing() || t.hasSiblingKey(firstCell, at))
+		isRecord = mayBePairs && !codec.IsIDName(firstCell)
 	}
 	if isRecord {
 		return likelyRecord
@@ -92,8 +94,15 @@ func (t *Reader) judgeRow(at int) rowVerdict {
 // cannot ask, and keeps the row; see Report.PossibleColumns.
 func (t *Reader) mayBeReorderedListing() bool {
 	hasCR := t.EndsInCR || bytes.Contains(t.sampleText(), []byte("\r\n"))
-	mayBeListing := t.Opt.IsQueried || (!t.IsNamedTable && !hasCR)
-	return t.separator == '\t' && !t.Opt.SelectsFields() && mayBeListing
+	return t.Opt.IsQueried || (!t.IsNamedTable && !hasCR)
+}
+
+// hasSiblingKey reports whether a line below the row at offset at begins with the same prefix as key,
+// as db_host does for db_user.
+func (t *Reader) hasSiblingKey(key string, at int) bool {
+	end := strings.IndexAny(key, "_-.:/")
+	below := t.In.Window()[at:]
+	return end > 0 && bytes.Contains(below[:min(len(below), sampleSize)], []byte("\n"+key[:end+1]))
 }
 
 // columnShapes are the shapes in one column of a sample.
