@@ -98,11 +98,14 @@ func (t *Reader) mayBeReorderedListing() bool {
 }
 
 // hasSiblingKey reports whether a line below the row at offset at begins with the same prefix as key,
-// as db_host does for db_user.
+// as db_host does for db_user. A key such as sample_id or sample_name is more likely a column name.
 func (t *Reader) hasSiblingKey(key string, at int) bool {
 	end := strings.IndexAny(key, "_-.:/")
+	if rest := key[end+1:]; end <= 0 || codec.IsIDName(rest) || strings.EqualFold(rest, "name") {
+		return false
+	}
 	below := t.In.Window()[at:]
-	return end > 0 && bytes.Contains(below[:min(len(below), sampleSize)], []byte("\n"+key[:end+1]))
+	return bytes.Contains(below[:min(len(below), sampleSize)], []byte("\n"+key[:end+1]))
 }
 
 // columnShapes are the shapes in one column of a sample.
