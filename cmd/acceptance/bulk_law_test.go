@@ -139,7 +139,7 @@ func TestLargeDelRefusesAValueThatItCannotCompare(t *testing.T) {
 	isChanged := false
 	ctx := &steppingContext{Context: t.Context(), onStep: func(int) {
 		if tables, _ := filepath.Glob("a.kv/tables/*.tmp"); len(tables) > 0 && !isChanged {
-			code, _, _ := invoke(t, "", "a.kv", "set", "job:1", `{"status":" 5"}`)
+			code, _, _ := invoke(t, "", "a.kv", "set", "job:1", `{"status":"5,0"}`)
 			isChanged = code == exit.Yes
 		}
 	}}
