@@ -100,8 +100,9 @@ func (t *Reader) mayBeReorderedListing() bool {
 // hasSiblingKey reports whether a line below the row at offset at begins with the same prefix as key,
 // as db_host does for db_user. A key such as sample_id or sample_name is more likely a column name.
 func (t *Reader) hasSiblingKey(key string, at int) bool {
-	end := strings.IndexAny(key, "_-.:/")
-	if rest := key[end+1:]; end <= 0 || codec.IsIDName(rest) || strings.EqualFold(rest, "name") {
+	const separators = "_-.:/"
+	end, lastWord := strings.IndexAny(key, separators), key[strings.LastIndexAny(key, separators)+1:]
+	if end <= 0 || codec.IsIDName(lastWord) || strings.EqualFold(lastWord, "name") {
 		return false
 	}
 	below := t.In.Window()[at:]
