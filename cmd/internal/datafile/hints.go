@@ -57,8 +57,13 @@ func stemOf(path string) string {
 	return stem
 }
 
-// readingFlags are the names of the fields of a Reading.
+// readingFlags are the flags that set a Reading, in the order of its fields.
 var readingFlags = []string{"--encoding", "--decimal", "--dates"}
+
+// suitsQuery reports whether a query can follow a suggestion, without an import.
+func suitsQuery(s files.Suggestion) bool {
+	return len(s.Flags) == 2 && slices.Contains(readingFlags, s.Flags[0])
+}
 
 // withImportHint adds an import command to the error of reading a file with the options in tried.
 // It adds none after a read error, or if even numbered rows are refused and no flag would help.
@@ -73,8 +78,8 @@ func withImportHint(err error, tried files.ImportOptions) error {
 		return err
 	}
 
-	// A query has these flags too.
-	if ways := inputErr.Suggestions; len(ways) > 0 && len(ways[0].Flags) == 2 && slices.Contains(readingFlags, ways[0].Flags[0]) {
+	ways := inputErr.Suggestions
+	if len(ways) > 0 && suitsQuery(ways[0]) {
 		return &exit.Error{Err: err, Hint: notice.Note(ways[0].Text + ", use " + strings.Join(ways[0].Flags, " "))}
 	}
 

@@ -12,12 +12,12 @@ import (
 )
 
 // The global flags --encoding, --decimal and --dates say how to read a data file. If the database is
-// no data file, --encoding is about the scripts instead. Import has flags of its own by these names,
-// so that it does not inherit those of a script.
+// not a data file, --encoding applies to scripts instead. Import has its own flags with these names,
+// so an import inside a script does not inherit the script's encoding.
 
-// CheckReading refuses a value of these flags that is invalid, or a line that reads no file. If they
-// precede an import, it hands them to that command. c is the root command if the line runs scripts or
-// the shell.
+// CheckReading refuses these flags if a value is invalid, or if the command reads no file. If they
+// precede an import, it passes them on to that command. c is the root command if the line runs
+// scripts or the shell.
 func (s *Session) CheckReading(c *cobra.Command, operands []string) error {
 	if s.Settings.Reading == (datafile.Reading{}) {
 		return nil
@@ -30,14 +30,24 @@ func (s *Session) CheckReading(c *cobra.Command, operands []string) error {
 	readsFile := IsDataFile(s.Path()) || slices.ContainsFunc(operands, IsDataFile) || slices.Contains(operands, "-")
 	for _, name := range []string{"encoding", "decimal", "dates"} {
 		global, own := c.Root().PersistentFlags().Lookup(name), c.Flags().Lookup(name)
-		switch {
-		case !global.Changed:
-		case own != global && !own.Changed:
-			_ = c.Flags().Set(name, global.Value.String()) // A string flag accepts any value.
-		case own != global, readsFile:
-		case name != "encoding":
+		if !global.Changed {
+			continue
+		}
+
+		hasOwnFlag := own != global
+		if hasOwnFlag && !own.Changed {
+			if err := c.Flags().Set(name, global.Value.String()); err != nil {
+				return err
+			}
+		}
+		if hasOwnFlag || readsFile {
+			continue
+		}
+
+		if name != "encoding" {
 			return exit.Usagef("--%s applies only to import, and to a query on a data file", name)
-		case c.HasParent():
+		}
+		if c.HasParent() {
 			return exit.Usagef("--encoding applies only to import, to a query on a data file, and to scripts")
 		}
 	}

@@ -60,7 +60,7 @@ func appendAmount(dst, cell []byte, mark byte) (_ []byte, r reading) {
 	r.isSigned = sign == '-' && !bytes.HasPrefix(cell, []byte{'-'})
 	isRespelled := !bytes.HasSuffix(dst, figure) || hasDashForCents(suffix, mark)
 	switch {
-	case !hasDecimals && isIPAddress(cell):
+	case !hasDecimals && isIPAddress(cell): // An address is no reason to convert its column.
 	case isSpacedInteger && mark == '.': // Where the point is the mark, 110 001 is more often a code.
 	case isRespelled, hasDecimals && (r.isSigned || r.unit != nil):
 		r.isEvident = true

@@ -26,8 +26,15 @@ const (
 
 // opposite returns the notation that the other value of the flag selects.
 func (n Notation) opposite() Notation {
-	values := []string{".", ",", "mdy", "dmy"}
-	return Notation{n.Flag, values[slices.Index(values, n.Value)^1]}
+	switch n.Value {
+	case ".":
+		return Notation{DecimalFlag, ","}
+	case ",":
+		return Notation{DecimalFlag, "."}
+	case "mdy":
+		return Notation{DatesFlag, "dmy"}
+	}
+	return Notation{DatesFlag, "mdy"}
 }
 
 func (n Notation) String() string { return n.Flag + " " + n.Value }
@@ -128,31 +135,37 @@ type candidate struct{ given, opposite tally }
 
 // Observe adds a cell to the survey.
 func (c *Column) Observe(cell []byte) {
-	if c == nil {
+	if c == nil || c.isRuledOut() || !hasDigit(cell) {
 		return
 	}
-	var isTrimmed bool
+	cell = bytes.TrimSpace(cell)
+	if isMissingValue(cell) {
+		return
+	}
+
 	for i := range c.candidates {
-		given, opposite := &c.candidates[i].given, &c.candidates[i].opposite
-		if given.isHopeless() && opposite.misfits > 0 {
+		candidate := &c.candidates[i]
+		if candidate.isRuledOut() {
 			continue
 		}
-		if !isTrimmed {
-			if !hasDigit(cell) {
-				return
-			}
-			cell, isTrimmed = bytes.TrimSpace(cell), true
-			if isMissingValue(cell) {
-				return
-			}
-		}
-
-		given.add(cell, c.scratch)
-		if opposite.misfits == 0 {
-			opposite.add(cell, c.scratch)
+		candidate.given.add(cell, c.scratch)
+		if candidate.opposite.misfits == 0 {
+			candidate.opposite.add(cell, c.scratch)
 		}
 	}
 }
+
+// isRuledOut reports whether no further cell of the column is worth parsing.
+func (c *Column) isRuledOut() bool {
+	for i := range c.candidates {
+		if !c.candidates[i].isRuledOut() {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *candidate) isRuledOut() bool { return c.given.isHopeless() && c.opposite.misfits > 0 }
 
 func hasDigit(cell []byte) bool { return slices.ContainsFunc(cell, isDigit) }
 
@@ -181,9 +194,10 @@ type Refusal struct {
 }
 
 // Decide ends the survey. It refuses an input that has the opposite notation, whose ambiguous
-// columns would be converted wrongly. It also refuses to leave a column that nearly fits, if that
-// has amounts such as 13.400, which a query would count as 13.4, or if it supplies the keys, which
-// would differ from those of an earlier import.
+// columns would be converted wrongly. It also refuses a column that only nearly fits, in two cases:
+//
+//   - The column has amounts such as 13.400, which a query would count as 13.4.
+//   - The column supplies the keys, which would then not match the keys of an earlier import.
 func (cs *Columns) Decide() *Refusal {
 	cs.isDecided = true
 	isProven := map[Notation]bool{}

@@ -26,18 +26,18 @@ type tally struct {
 	notation      Notation
 	fits, misfits int64
 
-	// These describe the cells that fit; see reading.
+	// These fields describe the cells that fit. The type reading defines evident, clear and signed.
 	hasEvidentCell, hasClearCell bool
-	hasPrice                     bool   // one is clear, and has a unit or cents, unlike the list 3,7
-	signed                       int64  // how many have isSigned
-	misreadCell                  []byte // an evident one that a query would take for another number, such as 13.400
-	unit                         []byte // the unit of those that have one
-	lacksUnit                    bool   // one of them has no unit
+	hasPrice                     bool   // a clear cell has a unit or cents, unlike the list 3,7
+	signed                       int64  // the number of signed cells
+	misreadCell                  []byte // an evident cell that a query would misread, such as 13.400
+	unit                         []byte // the currency or percent sign of the column, or nil
+	lacksUnit                    bool   // some cell has no unit
 
-	// These describe the misfits.
-	firstMisfit   []byte // the first that conflicts, or else the first of all
-	hasConflict   bool   // one has another unit, or is evidently in the opposite notation
-	hasCodeMisfit bool   // one looks like a version, an address or a list of numbers
+	// These fields describe the misfits.
+	firstMisfit   []byte // the first misfit that conflicts, or else the first of all
+	hasConflict   bool   // a misfit has another unit, or is evidently in the opposite notation
+	hasCodeMisfit bool   // a misfit looks like a version, an address or a list of numbers
 }
 
 func (t *tally) add(cell []byte, scratch *[]byte) {

@@ -96,6 +96,8 @@ func (w *Walker) visitString(v field.Value) {
 	if bytes.Equal(converted, cell) {
 		return
 	}
+
+	// Both slices end in the same array, so their capacities give the offset of the string.
 	start := cap(w.doc) - cap(v.Raw)
 	w.out = append(append(w.out, w.doc[w.copied:start]...), field.Quote(string(converted))...)
 	w.copied = start + len(v.Raw)

@@ -172,8 +172,9 @@ func (g *Guard) process(rows []byte) []byte {
 	return rows
 }
 
-// proveEscapes signs the first of the rows that has more than plain escapes, unless it has a proof
-// of its own, as C:\\temp has. In a table of one column, only a signature tells TSV from CSV.
+// proveEscapes signs the first row that has more than plain escapes. A row such as C:\\temp already
+// shows that backslashes are escapes, and stays as it is. In a table of one column, any escape needs
+// a signature, because nothing else distinguishes the table from CSV.
 func (g *Guard) proveEscapes(rows []byte) (_ []byte, isProven bool) {
 	r := row{dialect: g.dialect}
 	at := 0

@@ -10,7 +10,7 @@ import (
 
 // This file passes the cells of the current row to package notation, for --decimal and --dates.
 
-// A notationPass links the columns of a table to those of a survey.
+// A notationPass maps each column of a table to its notation.Column in a survey.
 type notationPass struct {
 	survey  *notation.Columns
 	columns []*notation.Column // nil for a column whose cells are neither surveyed nor converted

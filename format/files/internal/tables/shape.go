@@ -88,10 +88,10 @@ func (t *Reader) judgeRow(at int) rowVerdict {
 	return headerVerdict
 }
 
-// mayBeReorderedListing reports whether the table may be the output of list -v in another order
-// than that of its keys. Nothing in the text tells such a listing from a table with a header. So
-// input counts as a table if it is named as one, or lacks the LF line endings of a listing. A query
-// cannot ask, and keeps the row; see Report.PossibleColumns.
+// mayBeReorderedListing reports whether the table may be output of list -v that is not sorted by
+// key. Its cells cannot distinguish such a listing from a table with a header. So the input counts
+// as a table if it has a name such as a.tsv, or CRs in its line endings. A query cannot ask the
+// user, so it keeps the first row; see Report.PossibleColumns.
 func (t *Reader) mayBeReorderedListing() bool {
 	hasCR := t.EndsInCR || bytes.Contains(t.sampleText(), []byte("\r\n"))
 	return t.Opt.IsQueried || (!t.IsNamedTable && !hasCR)

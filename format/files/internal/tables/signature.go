@@ -33,8 +33,9 @@ func dependsOnTSVStyle(lines []byte) bool {
 	return bytes.Contains(lines, []byte("\t\"")) || bytes.Contains(lines, []byte("\n\""))
 }
 
-// mayBeLiteral matches what makes lines of TSV ambiguous. It leaves the escapes that begin no word,
-// as in "Main St\nOslo", and line breaks within prose, as in "line one\nline two".
+// mayBeLiteral matches the backslashes and quotes in TSV that may be literal text. It does not match
+// an escape whose letter is unlikely to begin a word, as in "Main St\nOslo", or a line break within
+// prose, as in "line one\nline two".
 var mayBeLiteral = codec.LazyRegexp(
 	`\\[^ntr\\]|` + // no escape that all readers know
 		`\\[tr][a-z]|` + // src\test, corp\rob
