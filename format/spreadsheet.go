@@ -15,12 +15,13 @@ import (
 // SheetMark precedes a text in a sheet that a spreadsheet would otherwise convert, as in '007.
 const SheetMark = '\''
 
-// SheetName returns the name of a column of a sheet without its SheetMark. wasFirst says that it is
-// the first column, whose name is always marked. Older sheets mark no other name, so if a later
-// name begins with an apostrophe that it would not have needed, the apostrophe is part of the name.
-func SheetName(written string, wasFirst bool) string {
+// SheetName returns the name of a column of a sheet without its SheetMark. mayBeFirst says that it
+// may have been exported as the first column, whose name is always marked. Older sheets mark no
+// other name, so if a later name begins with an apostrophe that it would not have needed, the
+// apostrophe is part of the name.
+func SheetName(written string, mayBeFirst bool) string {
 	name, isMarked := strings.CutPrefix(written, string(SheetMark))
-	if isMarked && (wasFirst || needsMark([]byte(name))) {
+	if isMarked && (mayBeFirst || needsMark([]byte(name))) {
 		return name
 	}
 	return written

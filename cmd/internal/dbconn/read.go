@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbconn/past"
@@ -30,6 +31,17 @@ func NewestRev(ctx context.Context, r Reader) (engine.Rev, error) {
 // IsSynced is syncer.IsSynced for a Reader.
 func IsSynced(ctx context.Context, r Reader) (bool, error) {
 	return syncer.IsSynced(ctx, r.(engine.Store))
+}
+
+// DatabaseID returns the ID that a database shares with its snapshots, restores and replicas. A
+// database on a server has no such ID, and the result is then empty.
+func DatabaseID(r Reader) string {
+	db, isLocal := r.(*local.DB)
+	if !isLocal {
+		return ""
+	}
+	id, _, _ := strings.Cut(db.Source(), "-")
+	return id
 }
 
 // IsUndo is history.IsUndo for a Reader.

@@ -7,6 +7,7 @@
 // An import with --delete, --diff or --on-conflict merge must first find out what it changes.
 // [Input.Sort] turns the writes into a [Sorted], and a merge join with the database gives a [Plan]
 // of the changes. For a merge, the join also sets the fields of each record in the stored object.
+// Of an exported sheet, it sets only the cells that were edited.
 //
 // [Convert] writes the records to a temporary [Snapshot] instead, so that a data file can be opened
 // as a database.

@@ -177,6 +177,18 @@ func (j *mergeJoin) takeInput(family string, stored engine.Entry) error {
 	}
 
 	now := j.tx.Now()
+	if j.merger != nil && j.merger.sheet != nil {
+		var action rowAction
+		j.next.Value, action = j.merger.reduceRow(j.inputKey, v.Value, j.old.Value, j.old.Live(now))
+		switch action {
+		case sameRow:
+			j.result.Same++
+			return nil
+		case keptRow:
+			j.result.Kept++
+			return nil
+		}
+	}
 	if j.merger != nil && j.next.Live(now) {
 		if err := j.merger.merge(j.familyTx, j.inputKey, &j.old, &j.next); err != nil {
 			return fmt.Errorf("key %q: %w", j.inputKey, err)

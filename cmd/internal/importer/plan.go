@@ -61,8 +61,7 @@ func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan
 		return nil
 	})
 	if err == nil && s.merger != nil {
-		// Only after the last row can a merge tell whether the table numbers array elements from 1.
-		err = s.merger.shifts.err()
+		err = s.merger.err(s.o.Name)
 	}
 	if err != nil {
 		return nil, err

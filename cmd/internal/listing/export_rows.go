@@ -42,7 +42,7 @@ func (x *exportColumns) writeRows(
 		}
 	}
 
-	newEncoder := func() query.Encoder { return w.newEncoder(x.cellFinder(names, keyPositions)) }
+	newEncoder := func() query.Encoder { return w.newEncoder(w.newCellFinder()) }
 	if err := query.Each(ctx, s, tx, r, query.EncodingJob(newEncoder, w.write)); err != nil {
 		return exportReport{}, err
 	}
@@ -63,6 +63,9 @@ type rowWriter struct {
 	cellsOf func(*engine.Entry) []any
 	hasRows bool
 
+	// newCellFinder returns a function like cellsOf for another goroutine.
+	newCellFinder func() func(*engine.Entry) []any
+
 	// unseen has the positions of the fields that the user named, and that no value has had so far.
 	unseen []int
 
@@ -72,7 +75,8 @@ type rowWriter struct {
 }
 
 func (x *exportColumns) newRowWriter(out tableOutput, names []string, keyPositions []int) *rowWriter {
-	w := &rowWriter{cellsOf: x.cellFinder(names, keyPositions), isPlainCSV: out.format == files.CSV}
+	w := &rowWriter{isPlainCSV: out.format == files.CSV}
+	w.newCellFinder = func() func(*engine.Entry) []any { return x.cellFinder(names, keyPositions) }
 	columns := make([]format.Column, len(names))
 	for i, name := range names {
 		columns[i] = format.Column{Name: name, Kind: format.Field}
@@ -84,6 +88,14 @@ func (x *exportColumns) newRowWriter(out tableOutput, names []string, keyPositio
 		// A spreadsheet would evaluate the header's cells too.
 		w.countFormulas(&name)
 	}
+	if out.origin != nil {
+		columns = append(columns, format.Column{Name: format.SheetBaseColumn, Kind: format.Bytes})
+		w.newCellFinder = func() func(*engine.Entry) []any {
+			return out.origin.withBase(names, x.cellFinder(names, keyPositions))
+		}
+	}
+
+	w.cellsOf = w.newCellFinder()
 	w.rows = format.NewRows(out.w, out.options, columns...)
 	return w
 }

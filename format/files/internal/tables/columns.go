@@ -314,8 +314,8 @@ func (t *Reader) namesRequiredColumns(at int) bool {
 // the window. It trims spaces and, in a sheet (see sheet.go), removes the marks that protect the
 // names.
 func (t *Reader) cellNames(at int) []string {
-	marked := t.markedColumn(t.fields)
-	isSheet := marked.exists()
+	marked, hasBases := t.markedColumn(t.fields), findBaseColumn(t.fields).exists()
+	isSheet := t.isSheetHeader(t.fields)
 	// When a sheet is merged into stored records, its names must match the stored fields exactly.
 	// So their spaces are kept, even if a spreadsheet has dropped the quotes that protected them.
 	keepsSpaces := isSheet && t.Opt.IsMerged
@@ -327,7 +327,7 @@ func (t *Reader) cellNames(at int) []string {
 			name = trimName(field, t.In.Window()[at+t.starts[i]:])
 		}
 		if isSheet {
-			name = format.SheetName(name, i == 0 || column(i) == marked)
+			name = format.SheetName(name, hasBases || i == 0 || column(i) == marked)
 		}
 		names[i] = name
 	}

@@ -38,6 +38,10 @@ type recordBuffers struct {
 
 // importRow converts the current row to a record and emits it.
 func (t *Reader) importRow() error {
+	if t.base.at.exists() {
+		t.takeBase()
+	}
+
 	cols := &t.cols
 	cellCount := len(t.fields)
 	if cellCount != len(cols.names) {

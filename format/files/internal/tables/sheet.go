@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"kvsh/format"
@@ -16,6 +17,65 @@ import (
 // The mark before the name of the first column, which is usually the key, identifies the table as a
 // sheet. A sheet may be edited and then merged back into the database (--on-conflict merge). By
 // then, the user may have moved that column, or saved the sheet with tabs.
+//
+// A sheet with keys also has a column of bases (format.SheetBase), which identifies it too. The
+// reader takes that column out of the header and of each row, so it is never part of a record.
+
+// A baseColumn is the column of the bases.
+type baseColumn struct {
+	at   column // its position in the file, or noColumn
+	cell []byte // its cell in the current row
+}
+
+// findBaseColumn returns the position of the bases in a header, or noColumn. If a stored field has
+// the same name, its column comes first.
+func findBaseColumn(header [][]byte) column {
+	if len(header) == 1 {
+		return noColumn
+	}
+	for i, name := range slices.Backward(header) {
+		if string(bytes.TrimSpace(name)) == format.SheetBaseColumn {
+			return column(i)
+		}
+	}
+	return noColumn
+}
+
+// withoutColumn removes a column from a row, in place, unless the row lacks that column.
+func withoutColumn[Cell any](row []Cell, c column) []Cell {
+	if !c.exists() || int(c) >= len(row) {
+		return row
+	}
+	return slices.Delete(row, int(c), int(c)+1)
+}
+
+// takeBase moves the base from the current row to t.base.
+func (t *Reader) takeBase() {
+	t.base.cell = nil
+	if int(t.base.at) < len(t.fields) {
+		t.base.cell = bytes.TrimSpace(t.fields[t.base.at])
+	}
+	t.fields = withoutColumn(t.fields, t.base.at)
+	t.starts = withoutColumn(t.starts, t.base.at)
+}
+
+// hasOnlyBase reports whether someone has cleared the current row, but overlooked its base.
+func (t *Reader) hasOnlyBase() bool {
+	at := int(t.base.at)
+	if !t.base.at.exists() || at >= len(t.fields) {
+		return false
+	}
+	return !hasContent(t.fields[:at]) && !hasContent(t.fields[at+1:])
+}
+
+// SheetBase returns the base of the latest record, which is valid as long as the record is. ok is
+// false if the table has no column of bases.
+func (t *Reader) SheetBase() (text []byte, ok bool) { return t.base.cell, t.base.at.exists() }
+
+// isSheetHeader reports whether a header belongs to a sheet.
+func (t *Reader) isSheetHeader(header [][]byte) bool {
+	return t.IsSheet || findBaseColumn(header).exists() || t.markedColumn(header).exists()
+}
 
 // markedColumn returns the column whose mark shows that a header belongs to a sheet, or noColumn.
 func (t *Reader) markedColumn(header [][]byte) column {
@@ -23,9 +83,9 @@ func (t *Reader) markedColumn(header [][]byte) column {
 		return noColumn
 	}
 
-	// In a merge, a marked key column counts wherever it is. The key may be composite, as in --key
-	// a,b, or be one column with a comma in its name.
-	if t.Opt.IsMerged {
+	// In a merge, and with --format sheet, a marked key column counts wherever it is. The key may be
+	// composite, as in --key a,b, or be one column with a comma in its name.
+	if t.Opt.IsMerged || t.IsSheet {
 		var c columns
 		for _, name := range header {
 			c.names = append(c.names, string(name))
@@ -56,5 +116,5 @@ func (t *Reader) isMergedSheet() bool {
 	}
 	header := row{dialect: t.withQuoting(styleDouble)}
 	header.split(t.In.Window())
-	return t.markedColumn(header.fields).exists()
+	return t.isSheetHeader(header.fields)
 }

@@ -1,0 +1,248 @@
+package importer
+
+import (
+	"encoding/binary"
+	"iter"
+	"slices"
+
+	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/format/field"
+)
+
+// The database may change while someone edits an exported sheet, so the sheet comes back through a
+// three-way merge by cell. Each row carries its base (format.SheetBase), which tells what its cells
+// were at the export:
+//
+//	base  sheet  database  result
+//	a     a      anything  the database keeps its value, or stays without the record
+//	a     b      a         b is stored
+//	a     b      b         nothing is to be done
+//	a     b      c         a conflict
+//	a     b      deleted   a conflict
+//
+// This file reduces each row to the cells that are to be stored. merge.go then merges them like the
+// cells of any table. A conflict fails the whole import, unless Options.Prefer settles it.
+
+// A Side is one of the two versions in a conflict. Its values are the words of --prefer.
+type Side string
+
+const (
+	NeitherSide  Side = ""
+	SheetSide    Side = "sheet"
+	DatabaseSide Side = "database"
+)
+
+// A Database describes the database into which a sheet is merged.
+type Database struct {
+	ID string // see dbconn.DatabaseID
+
+	// IsSynced says that the database shares its records with others, whose IDs differ.
+	IsSynced bool
+}
+
+// withBases puts the base of each row, and its length, before the value of the row's write. The
+// base thus stays with the row when the input is sorted. Other input passes unchanged.
+func (in *Input) withBases(writes iter.Seq2[engine.Write, error]) iter.Seq2[engine.Write, error] {
+	return func(yield func(engine.Write, error) bool) {
+		var value []byte
+		for w, err := range writes {
+			if base, isSheet := in.records.SheetBase(); isSheet && err == nil {
+				value = binary.AppendUvarint(value[:0], uint64(len(base)))
+				value = append(append(value, base...), w.Value...)
+				w.Value = value
+			}
+			if !yield(w, err) {
+				return
+			}
+		}
+	}
+}
+
+// cutBase splits a value from withBases.
+func cutBase(value []byte) (base, row []byte) {
+	length, n := binary.Uvarint(value)
+	return value[n:][:length], value[n:][length:]
+}
+
+// A sheetMerge is the part of a merger that only a sheet with bases needs.
+type sheetMerge struct {
+	database Database
+	family   string
+	prefer   Side
+
+	// isNewDatabase means that nothing has been written yet, so no row can be from this database.
+	isNewDatabase bool
+
+	// valueColumn is the column of --value. It is empty if the rows are objects.
+	valueColumn string
+
+	// conflicts are the findings of the latest comparison of the input with the database.
+	conflicts ConflictError
+}
+
+func newSheetMerge(o *Options) *sheetMerge {
+	return &sheetMerge{
+		database: o.Database(), family: o.Family, prefer: o.Prefer,
+		isNewDatabase: !o.HasCommits(), valueColumn: o.Value,
+	}
+}
+
+// A rowOrigin says how far the base of a row can be trusted.
+type rowOrigin uint8
+
+const (
+	// rowExported means that the row was exported from this record.
+	rowExported rowOrigin = iota
+
+	// rowAdded means that the row has no base. All of its cells count as having been empty.
+	rowAdded
+
+	// rowCopied means that the row was exported from another key or database. It adds its record
+	// if that is missing. If the record exists, any cell that differs may be meant for it.
+	rowCopied
+
+	// rowDamaged means that someone has changed the base, so nothing is known about the row.
+	rowDamaged
+)
+
+// A sheetRow is the base of a row, as far as it applies to the row's key.
+type sheetRow struct {
+	key    []byte
+	origin rowOrigin
+	base   format.SheetBase
+}
+
+func (s *sheetMerge) rowOf(key, baseText []byte) sheetRow {
+	if !format.LooksLikeSheetBase(baseText) {
+		return sheetRow{key: key, origin: rowAdded}
+	}
+
+	base, ok := format.ParseSheetBase(baseText)
+	if !ok {
+		return sheetRow{key: key, origin: rowDamaged}
+	}
+	if !base.IsOf(s.family, string(key)) {
+		return sheetRow{key: key, origin: rowCopied}
+	}
+	mayBeFromHere := s.database.IsSynced || base.IsFrom(s.database.ID)
+	if s.isNewDatabase || !mayBeFromHere {
+		return sheetRow{key: key, origin: rowCopied, base: base}
+	}
+	return sheetRow{key: key, origin: rowExported, base: base}
+}
+
+// isNew reports whether the row is meant to add its record, if that does not exist.
+func (r *sheetRow) isNew() bool { return r.origin == rowAdded || r.origin == rowCopied }
+
+// isUnedited reports whether nobody has changed a cell in the sheet.
+func (r *sheetRow) isUnedited(c sheetCell) bool {
+	knowsCells := r.origin == rowExported || r.origin == rowAdded
+	return knowsCells && r.base.Has(c.column, cellText(c.inSheet))
+}
+
+// mayOverwrite reports whether the stored value of a cell can be replaced without losing a change.
+func (r *sheetRow) mayOverwrite(c sheetCell) bool {
+	stored := cellText(c.stored)
+	fillsGap := r.origin == rowCopied && len(stored) == 0
+	return fillsGap || (r.origin != rowDamaged && r.base.Has(c.column, stored))
+}
+
+// A sheetCell is a cell of a row, with the field of the stored record that it stands for.
+type sheetCell struct {
+	column          string
+	inSheet, stored field.Value
+}
+
+// A rowAction says what a merge does with a row of a sheet.
+type rowAction uint8
+
+const (
+	mergeRow rowAction = iota // there are cells to store
+	sameRow                   // the row equals its record
+	keptRow                   // the record differs or is gone, and stays that way
+)
+
+// reduceRow returns the part of a row that is to be stored, given a value from withBases. It records
+// the row's conflicts. stored is the value of the key, if the key exists.
+func (m *merger) reduceRow(key, value, stored []byte, exists bool) (edits []byte, action rowAction) {
+	baseText, record := cutBase(value)
+	row := m.sheet.rowOf(key, baseText)
+	if !exists {
+		return record, m.actionWithoutRecord(&row, record)
+	}
+
+	action = sameRow
+	edits = []byte{'{'}
+	for c := range m.cellsOf(record, stored) {
+		isSame := isUnchanged(c.inSheet, c.stored) || m.table.isFlattened(c.column, c.inSheet, c.stored)
+		switch {
+		case isSame, slices.Contains(m.keyFields, c.column):
+		case row.isUnedited(c):
+			action = keptRow
+		case row.mayOverwrite(c), m.sheet.settle(&row, c, exists) == SheetSide:
+			edits = append(format.AppendJSON(edits, []byte(c.column)), ':')
+			edits = append(append(edits, c.inSheet.Raw...), ',')
+		default:
+			action = keptRow
+		}
+	}
+
+	switch {
+	case len(edits) == len("{"):
+		return nil, action
+	case !m.isTable:
+		return record, mergeRow
+	}
+	edits[len(edits)-1] = '}'
+	return edits, mergeRow
+}
+
+// actionWithoutRecord decides on a row whose key does not exist.
+func (m *merger) actionWithoutRecord(row *sheetRow, record []byte) rowAction {
+	if row.isNew() {
+		return mergeRow
+	}
+	for c := range m.cellsOf(record, nil) {
+		if !row.isUnedited(c) && m.sheet.settle(row, c, false) == SheetSide {
+			return mergeRow
+		}
+	}
+	return keptRow
+}
+
+// cellsOf yields the cells of a row, each with its part of a stored value.
+func (m *merger) cellsOf(record, stored []byte) iter.Seq[sheetCell] {
+	return func(yield func(sheetCell) bool) {
+		whole := field.Value{Kind: field.Text, Raw: stored}
+		if !m.isTable {
+			yield(sheetCell{m.sheet.valueColumn, field.Value{Kind: field.Text, Raw: record}, whole})
+			return
+		}
+
+		cells, _ := m.table.cells.Find(record)
+		topLevel, isObject := m.stored.Find(stored)
+		fields := storedFields{schema: m.table.schema, doc: stored, topLevel: topLevel}
+		for i, cell := range cells {
+			c := sheetCell{column: m.table.columns[i], inSheet: cell}
+			switch {
+			case isObject:
+				c.stored = fields.likelyDestination(i).old
+			case c.column == field.Whole:
+				// An export writes a value that is not an object in this column.
+				c.stored = whole
+			}
+			if cell.Kind != field.Missing && !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+// settle returns the side that wins a conflict. If there is none, it records the conflict.
+func (s *sheetMerge) settle(row *sheetRow, c sheetCell, exists bool) Side {
+	if s.prefer == NeitherSide {
+		s.conflicts.add(row, c, exists)
+	}
+	return s.prefer
+}
