@@ -51,7 +51,7 @@ type SheetBase struct{ b []byte }
 func (s *SheetBase) Reset(databaseID, family, key string) {
 	s.b = append(s.b[:0], 0, 0, 0, 0) // AppendText fills in the checksum.
 	s.b = binary.LittleEndian.AppendUint32(s.b, crc32.ChecksumIEEE([]byte(databaseID)))
-	s.b = binary.LittleEndian.AppendUint32(s.b, keyChecksum(family, key))
+	s.b = binary.LittleEndian.AppendUint32(s.b, SheetKey(family, key))
 }
 
 // Add records the text of a cell. Call Reset first.
@@ -66,12 +66,6 @@ func (s *SheetBase) Add(column string, text []byte) {
 func (s *SheetBase) AppendText(dst []byte) []byte {
 	binary.LittleEndian.PutUint32(s.b, crc32.ChecksumIEEE(s.b[4:]))
 	return baseEncoding().AppendEncode(dst, s.b)
-}
-
-// LooksLikeSheetBase reports whether a text is long enough for a base. In a new row, people may
-// fill the column with a dash or a word.
-func LooksLikeSheetBase(text []byte) bool {
-	return len(text) >= baseEncoding().EncodedLen(baseHeaderSize)
 }
 
 // ParseSheetBase is the inverse of AppendText. ok is false if the text has been changed.
@@ -91,10 +85,11 @@ func (s *SheetBase) IsFrom(databaseID string) bool {
 	return binary.LittleEndian.Uint32(s.b[4:]) == crc32.ChecksumIEEE([]byte(databaseID))
 }
 
-// IsOf reports whether the row was exported from this key. s must not be zero.
-func (s *SheetBase) IsOf(family, key string) bool {
-	return binary.LittleEndian.Uint32(s.b[8:]) == keyChecksum(family, key)
-}
+// Key returns the SheetKey of the key that the row was exported from. s must not be zero.
+func (s *SheetBase) Key() uint32 { return binary.LittleEndian.Uint32(s.b[8:]) }
+
+// SheetKey returns the checksum that stands for a key in a base.
+func SheetKey(family, key string) uint32 { return crc32.ChecksumIEEE([]byte(family + "\x00" + key)) }
 
 // Has reports whether a column was exported with this text. A column that was not exported counts
 // as empty.
@@ -110,8 +105,6 @@ func (s *SheetBase) Has(column string, text []byte) bool {
 	}
 	return len(text) == 0
 }
-
-func keyChecksum(family, key string) uint32 { return crc32.ChecksumIEEE([]byte(family + "\x00" + key)) }
 
 // baseCell returns the part of a base that stands for one cell.
 func baseCell(column string, text []byte) (cell [baseCellSize]byte) {

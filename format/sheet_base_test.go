@@ -24,8 +24,8 @@ func TestSheetBase(t *testing.T) {
 	if !base.IsFrom("db") || base.IsFrom("other") {
 		t.Error("IsFrom does not tell the database from another")
 	}
-	if !base.IsOf("shop", "o:1") || base.IsOf("", "o:1") || base.IsOf("shop", "o:2") {
-		t.Error("IsOf does not tell the key from others")
+	if key := base.Key(); key != SheetKey("shop", "o:1") || key == SheetKey("", "o:1") || key == SheetKey("shop", "o:2") {
+		t.Error("Key does not tell the key from others")
 	}
 	for _, test := range []struct {
 		column, text string
@@ -68,9 +68,6 @@ func FuzzParseSheetBase(f *testing.F) {
 		base, ok := ParseSheetBase(text)
 		if !ok {
 			return
-		}
-		if !LooksLikeSheetBase(text) {
-			t.Errorf("%q parses, but does not look like a base", text)
 		}
 		if again, ok := ParseSheetBase(base.AppendText(nil)); !ok || string(again.b) != string(base.b) {
 			t.Errorf("%q changes when it is written and parsed again", text)

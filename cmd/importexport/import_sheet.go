@@ -1,6 +1,7 @@
 package importexport
 
 import (
+	"errors"
 	"fmt"
 
 	"kvsh/cmd/internal/dbconn"
@@ -8,6 +9,7 @@ import (
 	"kvsh/cmd/internal/importer"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
+	"kvsh/engine"
 
 	"github.com/spf13/cobra"
 )
@@ -29,14 +31,17 @@ func (o *importOptions) resolvePrefer(c *cobra.Command) error {
 	return nil
 }
 
-// describeDatabase implements importer.Options.Database. It ignores errors, which the load reports.
-func (l *fileLoader) describeDatabase() importer.Database {
-	store, err := l.s.DB.Open(dbconn.ToRead)
-	if err != nil {
-		return importer.Database{}
+// describeDatabase implements importer.Options.Database.
+func (l *fileLoader) describeDatabase() (db importer.Database, err error) {
+	ctx := l.c.Context()
+	db.ID, err = l.s.DB.DatabaseID(ctx)
+	if err == nil {
+		db.IsSynced, err = dbconn.IsSynced(ctx, l.s.DB.Reader())
 	}
-	isSynced, _ := dbconn.IsSynced(l.c.Context(), store)
-	return importer.Database{ID: dbconn.DatabaseID(store), IsSynced: isSynced}
+	if errors.Is(err, engine.ErrNoDatabase) {
+		return importer.Database{}, nil
+	}
+	return db, err
 }
 
 // listConflicts prints a line for each conflict. A terminal gets only as many as leave room for the

@@ -14,12 +14,12 @@ var sheetMutants = []mutant{
 	},
 	{
 		name: "sheet: a deleted record stays deleted", promise: "a sheet revives no record", file: "cmd/internal/importer/merge_sheet.go",
-		old: "if row.isNew() {", new: "if true {",
+		old: "if row.origin == rowAdded || row.origin == rowCopied {", new: "if true {",
 		tests: "^TestLawSheetComesBack$",
 	},
 	{
 		name: "sheet: another database has not deleted the rows", promise: "a merge drops no row", file: "cmd/internal/importer/merge_sheet.go",
-		old: "s.isNewDatabase || !mayBeFromHere", new: "s.isNewDatabase && !mayBeFromHere",
+		old: "case isOfKey && base.IsFrom(s.database.ID):", new: "case isOfKey:",
 		tests: "^TestScripts$/^import_sheet$",
 	},
 }

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"strings"
 
+	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbconn/past"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/history"
@@ -33,15 +35,28 @@ func IsSynced(ctx context.Context, r Reader) (bool, error) {
 	return syncer.IsSynced(ctx, r.(engine.Store))
 }
 
-// DatabaseID returns the ID that a database shares with its snapshots, restores and replicas. A
-// database on a server has no such ID, and the result is then empty.
-func DatabaseID(r Reader) string {
-	db, isLocal := r.(*local.DB)
-	if !isLocal {
-		return ""
+// DatabaseID returns the ID that the database shares with its snapshots, restores and replicas. It
+// writes nothing. The ID of a directory that has not been created yet is empty.
+func (c *Conn) DatabaseID(ctx context.Context) (string, error) {
+	store, err := c.Open(ToRead)
+	if err != nil {
+		return "", err
 	}
-	id, _, _ := strings.Cut(db.Source(), "-")
-	return id
+
+	// The ID is the first part of the name that backups carry.
+	var source string
+	switch store := store.(type) {
+	case *local.DB:
+		source = store.Source()
+	case remote.Store:
+		server, err := backups.NewServer(ctx, store, c.openedAs.Path)
+		if err != nil {
+			return "", err
+		}
+		source = server.Source()
+	}
+	id, _, _ := strings.Cut(source, "-")
+	return id, nil
 }
 
 // IsUndo is history.IsUndo for a Reader.

@@ -20,23 +20,32 @@ type ConflictError struct {
 	// Lines describes the first conflicts, in the order of their keys.
 	Lines []string
 
-	// hasUnknownBase says that some conflict is in a row whose base does not belong to its record.
+	// hasUnknownBase says that some conflict is in a row whose base does not describe its record.
 	hasUnknownBase bool
 }
 
-func (e *ConflictError) add(row *sheetRow, c sheetCell, exists bool) {
+func (e *ConflictError) add(line string) {
 	e.Count++
-	e.hasUnknownBase = e.hasUnknownBase || row.origin == rowCopied || row.origin == rowDamaged
-	if len(e.Lines) == maxListedConflicts {
-		return
+	if len(e.Lines) < maxListedConflicts {
+		e.Lines = append(e.Lines, line)
 	}
+}
+
+// addCell records a conflict in one cell. exists says whether the record exists.
+func (e *ConflictError) addCell(row *sheetRow, c sheetCell, exists bool) {
+	e.hasUnknownBase = e.hasUnknownBase || row.origin == rowCopied || row.origin == rowDamaged
 
 	inSheet, stored := format.QuoteStart(cellText(c.inSheet)), "deleted"
 	if exists {
 		inSheet, stored = quoteDifference(cellText(c.inSheet), cellText(c.stored))
 	}
-	e.Lines = append(e.Lines, fmt.Sprintf("%s, field %s: %s in the sheet, %s in the database",
-		format.QuoteStart(row.key), quote.Word(c.column), inSheet, stored))
+	e.add(fmt.Sprintf("%s, field %s: %s in the sheet, %s in the database", format.QuoteStart(row.key), quote.Word(c.column), inSheet, stored))
+}
+
+// addUnknownRow records a row without a record, whose base does not tell why that is missing.
+func (e *ConflictError) addUnknownRow(row *sheetRow) {
+	e.hasUnknownBase = true
+	e.add(format.QuoteStart(row.key) + ": new in the sheet, or deleted in the database")
 }
 
 // quoteDifference quotes the start of two texts. If they begin alike for so long that their
@@ -61,12 +70,11 @@ func quoteDifference(a, b []byte) (quotedA, quotedB string) {
 }
 
 func (e *ConflictError) Error() string {
-	cause := "the sheet and the database have both changed " + format.Plural(e.Count, "cell")
+	text := "nothing was imported, because of " + format.Plural(e.Count, "conflict") + " between the sheet and the database"
 	if e.hasUnknownBase {
-		cause = fmt.Sprintf("the sheet differs from the database in %s, and its column %s is damaged, or from other keys or another database",
-			format.Plural(e.Count, "cell"), format.SheetBaseColumn)
+		text += "; the sheet is from another database, or its column " + format.SheetBaseColumn + " does not match its rows"
 	}
-	return "nothing was imported, because " + cause
+	return text
 }
 
 // refusal returns e with an exit status and the ways out. name is the name of the file, and is

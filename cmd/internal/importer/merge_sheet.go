@@ -1,10 +1,12 @@
 package importer
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
 	"slices"
 
+	"kvsh/cmd/internal/exit"
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/field"
@@ -35,7 +37,7 @@ const (
 
 // A Database describes the database into which a sheet is merged.
 type Database struct {
-	ID string // see dbconn.DatabaseID
+	ID string // see dbconn.Conn.DatabaseID
 
 	// IsSynced says that the database shares its records with others, whose IDs differ.
 	IsSynced bool
@@ -46,8 +48,12 @@ type Database struct {
 func (in *Input) withBases(writes iter.Seq2[engine.Write, error]) iter.Seq2[engine.Write, error] {
 	return func(yield func(engine.Write, error) bool) {
 		var value []byte
+		in.exportedKeys = map[uint32]bool{}
 		for w, err := range writes {
 			if base, isSheet := in.records.SheetBase(); isSheet && err == nil {
+				if parsed, ok := format.ParseSheetBase(base); ok {
+					in.exportedKeys[parsed.Key()] = true
+				}
 				value = binary.AppendUvarint(value[:0], uint64(len(base)))
 				value = append(append(value, base...), w.Value...)
 				w.Value = value
@@ -71,21 +77,40 @@ type sheetMerge struct {
 	family   string
 	prefer   Side
 
-	// isNewDatabase means that nothing has been written yet, so no row can be from this database.
-	isNewDatabase bool
+	// exportedKeys has the format.SheetBase.Key of every base in the sheet.
+	exportedKeys map[uint32]bool
 
-	// valueColumn is the column of --value. It is empty if the rows are objects.
+	// valueColumn is the column that holds the values. It is empty if the rows are objects.
 	valueColumn string
 
-	// conflicts are the findings of the latest comparison of the input with the database.
+	// conflicts are the findings of the latest comparison of the input with the database. They
+	// count only if neither side is preferred.
 	conflicts ConflictError
 }
 
-func newSheetMerge(o *Options) *sheetMerge {
-	return &sheetMerge{
-		database: o.Database(), family: o.Family, prefer: o.Prefer,
-		isNewDatabase: !o.HasCommits(), valueColumn: o.Value,
+// newSheetMerge returns nil if the input has no bases. Call it after the last record.
+func (in *Input) newSheetMerge() (*sheetMerge, error) {
+	_, hasBases := in.records.SheetBase()
+	switch {
+	case !hasBases && in.o.Prefer != NeitherSide:
+		return nil, exit.Usagef("--prefer needs a sheet with the column %s, as export --key --format sheet writes it", format.SheetBaseColumn).
+			WithHint("without that column, a merge stores every cell")
+	case !hasBases:
+		return nil, nil
+	case in.repeats.losesData():
+		// Only the last of the rows would count, and the edits in the others would be lost.
+		return nil, exit.Refusedf("%s: records %d and %d differ but have the same key", in.name(), in.repeats.replaced, in.repeats.firstDiffering).
+			WithHint("give each row of the sheet its own key; merge the sheets of several people one at a time")
 	}
+
+	database, err := in.o.Database()
+	if err != nil {
+		return nil, err
+	}
+	return &sheetMerge{
+		database: database, family: in.o.Family, prefer: in.o.Prefer,
+		exportedKeys: in.exportedKeys, valueColumn: in.records.ValueColumn(),
+	}, nil
 }
 
 // A rowOrigin says how far the base of a row can be trusted.
@@ -95,6 +120,11 @@ const (
 	// rowExported means that the row was exported from this record.
 	rowExported rowOrigin = iota
 
+	// rowFromPeer means that the row was exported from this key in another database, which may be
+	// a synced copy. It is merged like an exported row. But if its record is missing, it may never
+	// have been here, so that is a conflict.
+	rowFromPeer
+
 	// rowAdded means that the row has no base. All of its cells count as having been empty.
 	rowAdded
 
@@ -102,7 +132,8 @@ const (
 	// if that is missing. If the record exists, any cell that differs may be meant for it.
 	rowCopied
 
-	// rowDamaged means that someone has changed the base, so nothing is known about the row.
+	// rowDamaged means that the base was changed, or was left behind when the rows were sorted.
+	// Nothing is known about such a row.
 	rowDamaged
 )
 
@@ -114,30 +145,30 @@ type sheetRow struct {
 }
 
 func (s *sheetMerge) rowOf(key, baseText []byte) sheetRow {
-	if !format.LooksLikeSheetBase(baseText) {
+	base, isIntact := format.ParseSheetBase(baseText)
+	checksum := format.SheetKey(s.family, string(key))
+	isOfKey := isIntact && base.Key() == checksum
+	switch {
+	case isOfKey && base.IsFrom(s.database.ID):
+		return sheetRow{key, rowExported, base}
+	case isOfKey && s.database.IsSynced:
+		return sheetRow{key, rowFromPeer, base}
+	case isOfKey:
+		return sheetRow{key, rowCopied, base}
+	case s.exportedKeys[checksum]:
+		// The base of this key is in another row.
+		return sheetRow{key: key, origin: rowDamaged}
+	case isIntact:
+		return sheetRow{key: key, origin: rowCopied}
+	case len(baseText) == 0:
 		return sheetRow{key: key, origin: rowAdded}
 	}
-
-	base, ok := format.ParseSheetBase(baseText)
-	if !ok {
-		return sheetRow{key: key, origin: rowDamaged}
-	}
-	if !base.IsOf(s.family, string(key)) {
-		return sheetRow{key: key, origin: rowCopied}
-	}
-	mayBeFromHere := s.database.IsSynced || base.IsFrom(s.database.ID)
-	if s.isNewDatabase || !mayBeFromHere {
-		return sheetRow{key: key, origin: rowCopied, base: base}
-	}
-	return sheetRow{key: key, origin: rowExported, base: base}
+	return sheetRow{key: key, origin: rowDamaged}
 }
-
-// isNew reports whether the row is meant to add its record, if that does not exist.
-func (r *sheetRow) isNew() bool { return r.origin == rowAdded || r.origin == rowCopied }
 
 // isUnedited reports whether nobody has changed a cell in the sheet.
 func (r *sheetRow) isUnedited(c sheetCell) bool {
-	knowsCells := r.origin == rowExported || r.origin == rowAdded
+	knowsCells := r.origin != rowCopied && r.origin != rowDamaged
 	return knowsCells && r.base.Has(c.column, cellText(c.inSheet))
 }
 
@@ -152,6 +183,18 @@ func (r *sheetRow) mayOverwrite(c sheetCell) bool {
 type sheetCell struct {
 	column          string
 	inSheet, stored field.Value
+}
+
+// isSame reports whether the cell stands for the value that is stored, as FALSE does for false.
+func (c sheetCell) isSame() bool {
+	if isUnchanged(c.inSheet, c.stored) {
+		return true
+	}
+	if c.stored.Kind != field.Bool && c.stored.Kind != field.Number {
+		return false
+	}
+	converted, fits := convert(c.inSheet, c.stored.Kind)
+	return fits && bytes.Equal(converted, c.stored.Raw)
 }
 
 // A rowAction says what a merge does with a row of a sheet.
@@ -175,15 +218,15 @@ func (m *merger) reduceRow(key, value, stored []byte, exists bool) (edits []byte
 	action = sameRow
 	edits = []byte{'{'}
 	for c := range m.cellsOf(record, stored) {
-		isSame := isUnchanged(c.inSheet, c.stored) || m.table.isFlattened(c.column, c.inSheet, c.stored)
 		switch {
-		case isSame, slices.Contains(m.keyFields, c.column):
+		case c.isSame(), m.table.isFlattened(c.column, c.inSheet, c.stored), slices.Contains(m.keyFields, c.column):
 		case row.isUnedited(c):
 			action = keptRow
-		case row.mayOverwrite(c), m.sheet.settle(&row, c, exists) == SheetSide:
+		case row.mayOverwrite(c), m.sheet.prefer == SheetSide:
 			edits = append(format.AppendJSON(edits, []byte(c.column)), ':')
 			edits = append(append(edits, c.inSheet.Raw...), ',')
 		default:
+			m.sheet.conflicts.addCell(&row, c, exists)
 			action = keptRow
 		}
 	}
@@ -200,13 +243,23 @@ func (m *merger) reduceRow(key, value, stored []byte, exists bool) (edits []byte
 
 // actionWithoutRecord decides on a row whose key does not exist.
 func (m *merger) actionWithoutRecord(row *sheetRow, record []byte) rowAction {
-	if row.isNew() {
+	if row.origin == rowAdded || row.origin == rowCopied {
 		return mergeRow
 	}
-	for c := range m.cellsOf(record, nil) {
-		if !row.isUnedited(c) && m.sheet.settle(row, c, false) == SheetSide {
-			return mergeRow
+
+	isConflict := row.origin != rowExported
+	if isConflict {
+		m.sheet.conflicts.addUnknownRow(row)
+	} else {
+		for c := range m.cellsOf(record, nil) {
+			if !row.isUnedited(c) {
+				isConflict = true
+				m.sheet.conflicts.addCell(row, c, false)
+			}
 		}
+	}
+	if isConflict && m.sheet.prefer == SheetSide {
+		return mergeRow
 	}
 	return keptRow
 }
@@ -237,12 +290,4 @@ func (m *merger) cellsOf(record, stored []byte) iter.Seq[sheetCell] {
 			}
 		}
 	}
-}
-
-// settle returns the side that wins a conflict. If there is none, it records the conflict.
-func (s *sheetMerge) settle(row *sheetRow, c sheetCell, exists bool) Side {
-	if s.prefer == NeitherSide {
-		s.conflicts.add(row, c, exists)
-	}
-	return s.prefer
 }

@@ -1,8 +1,6 @@
 package listing
 
 import (
-	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/field"
@@ -11,14 +9,6 @@ import (
 // A sheetOrigin is the place that the rows of a sheet are exported from. Each row records it in its
 // format.SheetBase, so that a merge can tell later which cells were edited.
 type sheetOrigin struct{ databaseID, family string }
-
-func originOf(s *session.Session) (*sheetOrigin, error) {
-	store, err := s.DB.Open(dbconn.ToRead)
-	if err != nil {
-		return nil, err
-	}
-	return &sheetOrigin{dbconn.DatabaseID(store), s.Settings.Family}, nil
-}
 
 // withBase returns a function that adds the base of a row to the cells that cellsOf finds for the
 // named columns. Like those cells, the base is valid until the next call.

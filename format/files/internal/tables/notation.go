@@ -37,7 +37,9 @@ func (t *Reader) isKeyColumn(c column) bool {
 // surveyRow adds the cells of the current row to a survey.
 func (t *Reader) surveyRow(p *notationPass) {
 	for i, c := range t.columnsOf(p) {
-		c.Observe(t.fields[i])
+		if !t.isUnedited(i) {
+			c.Observe(t.fields[i])
+		}
 	}
 	p.rows++
 }
@@ -55,6 +57,9 @@ func (t *Reader) convertRow() {
 
 	cells := t.buf.convertedCells[:0]
 	for i, c := range columns {
+		if t.isUnedited(i) {
+			continue
+		}
 		start := len(cells)
 		var ok bool
 		if cells, ok = c.Convert(cells, t.fields[i]); ok {

@@ -63,7 +63,15 @@ func (t *Reader) longRowError() error {
 }
 
 func (t *Reader) widthMismatch() string {
-	return fmt.Sprintf("%d fields, the header has %d", len(t.fields), len(t.cols.names))
+	fields, names := len(t.fields), len(t.cols.names)
+	if t.base.at.exists() {
+		// The user sees the column of the bases too.
+		names++
+		if fields > int(t.base.at) || len(t.base.cell) > 0 {
+			fields++
+		}
+	}
+	return fmt.Sprintf("%d fields, the header has %d", fields, names)
 }
 
 // longRowSuggestions returns the ways to import a table in which the current row has more cells

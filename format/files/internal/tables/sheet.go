@@ -25,6 +25,9 @@ import (
 type baseColumn struct {
 	at   column // its position in the file, or noColumn
 	cell []byte // its cell in the current row
+
+	// parsed is that cell, but only in a merge with --decimal or --dates; see isUnedited.
+	parsed format.SheetBase
 }
 
 // findBaseColumn returns the position of the bases in a header, or noColumn. If a stored field has
@@ -34,7 +37,8 @@ func findBaseColumn(header [][]byte) column {
 		return noColumn
 	}
 	for i, name := range slices.Backward(header) {
-		if string(bytes.TrimSpace(name)) == format.SheetBaseColumn {
+		// Someone may have restyled the headings, as in "Kvsh Do Not Edit".
+		if strings.EqualFold(strings.Join(strings.Fields(string(name)), "_"), format.SheetBaseColumn) {
 			return column(i)
 		}
 	}
@@ -55,8 +59,18 @@ func (t *Reader) takeBase() {
 	if int(t.base.at) < len(t.fields) {
 		t.base.cell = bytes.TrimSpace(t.fields[t.base.at])
 	}
+	if t.Opt.IsMerged && t.notations.survey != nil {
+		t.base.parsed, _ = format.ParseSheetBase(t.base.cell)
+	}
 	t.fields = withoutColumn(t.fields, t.base.at)
 	t.starts = withoutColumn(t.starts, t.base.at)
+}
+
+// isUnedited reports whether a filled cell of the current row is as it was exported. --decimal and
+// --dates leave such a cell alone, or the merge would take it for an edit.
+func (t *Reader) isUnedited(c int) bool {
+	hasBase := len(t.base.cell) > 0 && len(t.fields[c]) > 0
+	return hasBase && t.base.parsed.Has(t.cols.names[c], t.fields[c])
 }
 
 // hasOnlyBase reports whether someone has cleared the current row, but overlooked its base.
@@ -71,6 +85,14 @@ func (t *Reader) hasOnlyBase() bool {
 // SheetBase returns the base of the latest record, which is valid as long as the record is. ok is
 // false if the table has no column of bases.
 func (t *Reader) SheetBase() (text []byte, ok bool) { return t.base.cell, t.base.at.exists() }
+
+// ValueColumn returns the name of the column that holds the values, or "" if there is none.
+func (t *Reader) ValueColumn() string {
+	if !t.cols.areKnown() || !t.cols.value.plain.exists() {
+		return ""
+	}
+	return t.cols.names[t.cols.value.plain]
+}
 
 // isSheetHeader reports whether a header belongs to a sheet.
 func (t *Reader) isSheetHeader(header [][]byte) bool {
