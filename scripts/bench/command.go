@@ -24,6 +24,7 @@ type command struct {
 	status int        // the expected exit status
 
 	withChildren bool // report the anonymous memory of the largest process, counting the command and its descendants
+	timesUserCPU bool // report the user CPU time of the command and its descendants, not the time that passes
 }
 
 // answering returns the command with a way to read its answer.
@@ -96,6 +97,9 @@ func (c command) wait(cmd *exec.Cmd) (sample, error) {
 	s.private = <-private
 	if cmd.ProcessState.ExitCode() != c.status {
 		return s, cmp.Or(err, errors.New("exit status 0"))
+	}
+	if c.timesUserCPU {
+		s.value = cmd.ProcessState.UserTime().Seconds() * 1000
 	}
 	s.resident = cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss
 	return s, nil

@@ -52,6 +52,7 @@ var extraRows = []namedRow{
 	{"import-jsonl", (*bench).importJSON},
 	{"import-notation", (*bench).importNotation},
 	{"start", (*bench).start},
+	{"import-live", (*bench).liveImport},
 	{"small-import", (*bench).smallImport},
 	{"past-log", (*bench).logAfterRebuild},
 	{"past-pipe", (*bench).besideIdlePipe},
