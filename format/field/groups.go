@@ -49,8 +49,8 @@ const maxGroups = 1_000_000
 var ErrGroups = errors.New("more than a million different values")
 
 // A Detail says how finely numbers and times are grouped. Except with EachValue, times are grouped
-// by period. Numbers are grouped by range if there are too many different ones and they do not look
-// like IDs.
+// by period, and so are the Unix times that a survey has found. Other numbers are grouped by range
+// if there are too many different ones and they do not look like IDs.
 type Detail uint8
 
 // The levels of detail.
@@ -80,7 +80,7 @@ func NewGroups(name string, s *Summary, detail Detail) *Groups {
 	allowsBuckets := detail != EachValue
 
 	switch {
-	case s.Only(TimeClass):
+	case s.Only(TimeClass), allowsBuckets && s.holdsUnixTimes():
 		g.class = TimeClass
 		g.Ordered = true
 		if allowsBuckets {
@@ -183,6 +183,11 @@ func (g *Groups) groupOfText(v Value) (*Group, error) {
 func (g *Groups) groupOfScalar(v Value) (group *Group, err error) {
 	s := &g.scalarBuffer
 	s.classify(v)
+	if g.class == TimeClass && s.class == NumberClass {
+		if t, ok := unixTime(&s.number); ok {
+			s.class, s.time = TimeClass, t
+		}
+	}
 	if g.hasBuckets() && s.class == g.class {
 		g.nameBuffer = g.appendBucket(g.nameBuffer[:0], s)
 	} else {
