@@ -288,7 +288,7 @@ func (p *deletePlan) deleteStreaming(ctx context.Context, s *session.Session) (r
 	err = s.DB.Reader().View(ctx, func(tx engine.Tx) (err error) {
 		mustKeep := func(e engine.Entry) (bool, error) { return p.spares(&e), nil }
 		if !p.isPinned {
-			mustKeep = noLongerMatches(ctx, p.sel.Where, tx.Rev())
+			mustKeep = noLongerMatches(ctx, p.sel, tx.Rev())
 		}
 		selected := p.sel.StrictFilter(ctx, s.DB.Family(tx))
 		loaded, result.write, err = s.DB.LoadSparing(ctx, deletions(selected, s.Settings.Family, p.keyRange), mustKeep)
@@ -304,10 +304,14 @@ func (p *deletePlan) deleteStreaming(ctx context.Context, s *session.Session) (r
 
 // noLongerMatches returns a function that reports whether a selected key has stopped matching.
 // Like PostgreSQL's DELETE, it evaluates the condition again only for a key that was written after
-// the search, so other writers need not wait for a second search. where may be nil.
-func noLongerMatches(ctx context.Context, where *query.Where, searched engine.Rev) func(engine.Entry) (bool, error) {
+// the search, so other writers need not wait for a second search.
+func noLongerMatches(ctx context.Context, sel *query.Selector, searched engine.Rev) func(engine.Entry) (bool, error) {
+	where := sel.Where
 	matches := where.Tester(ctx)
 	return func(e engine.Entry) (bool, error) {
+		if !sel.IsOldEnough(&e) {
+			return true, nil
+		}
 		if where == nil || e.Rev <= searched {
 			return false, nil
 		}

@@ -4,13 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"strconv"
-	"strings"
 	"time"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
@@ -53,42 +49,11 @@ func parseKeepSetting(text string) (retention, error) {
 	return r, r.checkUnit()
 }
 
-// finalMinutes splits a retention that ends in minutes, such as 6m or 1y6m, into the text before
-// that number and the number. minutes is 0 if the retention ends in another unit.
-func (r retention) finalMinutes() (before string, minutes float64) {
-	text, ok := strings.CutSuffix(r.text, "m")
-	if !ok {
-		return r.text, 0
-	}
-	before = strings.TrimRight(text, "0123456789.")
-	minutes, _ = strconv.ParseFloat(text[len(before):], 64)
-	return before, minutes
-}
-
 // isAmbiguous reports whether the retention is a positive number of minutes, written like 6m.
-func (r retention) isAmbiguous() bool {
-	before, minutes := r.finalMinutes()
-	return before == "" && minutes > 0
-}
+func (r retention) isAmbiguous() bool { return times.IsOnlyMinutes(r.text) }
 
-// checkUnit returns an error if the m at the end of the retention may well stand for months, as in
-// 6m or 1y6m.
-func (r retention) checkUnit() error {
-	before, minutes := r.finalMinutes()
-	isOddNumber := r.isAmbiguous() && r.span%(5*time.Minute) != 0
-	followsYears := minutes > 0 && strings.HasSuffix(before, "y")
-	if !isOddNumber && !followsYears {
-		return nil
-	}
-
-	asMonths := r.text + "o"
-	if minutes != math.Trunc(minutes) {
-		// Months must be whole numbers. One month counts as 30 days.
-		asMonths = fmt.Sprintf("%s%.0fd", before, minutes*30)
-	}
-	return exit.Usagef("the m in %s could mean months or minutes", r.text).
-		WithHint(fmt.Sprintf("write %s for months, or %s%.0fs for minutes", asMonths, before, minutes*60))
-}
+// checkUnit returns an error if the m at the end of the retention may well stand for months.
+func (r retention) checkUnit() error { return times.CheckMinutes(r.text, r.span) }
 
 // announce tells the user how much history is about to be removed. It returns an error if the user declines.
 func (r retention) announce(ctx context.Context, s *session.Session, store dbconn.Reader) error {

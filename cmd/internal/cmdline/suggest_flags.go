@@ -31,7 +31,7 @@ func DryRunHint() FlagHint {
 
 // SelectionFlags are the flags with which users try to select keys in a command that takes exact
 // keys.
-var SelectionFlags = []string{"w", "where", "prefix", "regex", "suffix", "contains"}
+var SelectionFlags = []string{"w", "where", "prefix", "regex", "suffix", "contains", "older-than"}
 
 // UnknownFlagHint returns the hint about a flag that c does not have, or "". dashes is "-" or "--",
 // and name is the rest of the flag. The command's own FlagHints come first. If nothing more

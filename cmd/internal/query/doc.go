@@ -1,6 +1,6 @@
 // Package query selects keys by glob pattern, prefix, regular expression, --where condition,
-// revision or column family, and runs a command's job on them. A [Selector] holds the flags, and
-// [Run] scans.
+// age, revision or column family, and runs a command's job on them. A [Selector] holds the flags,
+// and [Run] scans.
 //
 // The packages below it know nothing about a session or a database:
 //

@@ -92,7 +92,7 @@ func EachOf[T any](ctx context.Context, entries iter.Seq2[engine.Entry, error], 
 // Count returns the number of selected entries in a range.
 func (sel *Selector) Count(ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range) (n int64, err error) {
 	if sel.Where == nil {
-		return tx.Count(r)
+		return sel.onlyOld(tx).Count(r)
 	}
 	r.Borrow = true
 	err = Each(ctx, s, sel.Filter(ctx, tx), r, EntryJob(func(*engine.Entry) error {

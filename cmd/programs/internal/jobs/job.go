@@ -207,7 +207,7 @@ func (w *Worker) admit(c *claim) bool {
 		return false
 	}
 	isQueuedAgain := w.Watches() && c.seen.entry.Rev > c.rev // The watch delivers the newer write.
-	return !isQueuedAgain && w.queue.admits(c.job, c.seen.entry.Value)
+	return !isQueuedAgain && w.queue.sel.IsOldEnough(&c.seen.entry) && w.queue.admits(c.job, c.seen.entry.Value)
 }
 
 // start starts the next try of a claimed job. It releases the claim if no program is running

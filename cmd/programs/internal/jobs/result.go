@@ -290,7 +290,7 @@ func (w *Worker) warnIfDiscarded(c *claim, rec receipt) {
 
 // noteRequeue says once that a job which was rewritten while it ran is still in the queue.
 func (w *Worker) noteRequeue(key string, newValue []byte) {
-	if w.hasRequeued || !w.queue.selectsValue(key, newValue) {
+	if w.hasRequeued || w.queue.sel.HasAge() || !w.queue.selectsValue(key, newValue) {
 		return
 	}
 	w.hasRequeued = true
