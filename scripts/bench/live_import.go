@@ -19,7 +19,7 @@ func (b *bench) liveImport() error {
 	}
 	path := b.temp("live.kv")
 	timed := func(k *binary, write command) job {
-		write.timesUserCPU = true
+		write.timesUserCPU, write.withChildren = true, true
 		return b.creating(path, write, k.command(path, "list", "-v").answering(sameLines))
 	}
 
