@@ -93,7 +93,7 @@ func (f *commitFilter) selectsAuthor(r record) bool {
 
 // grepsHeading reports whether the author or the message passes --grep.
 func (f *commitFilter) grepsHeading(r record) bool {
-	return !f.hasGrep() || f.search.Match([]byte(r.Author)) || f.search.Match([]byte(r.Message))
+	return !f.hasGrep() || f.search.Match([]byte(r.Author)) || f.search.Match([]byte(messageOf(r.Message)))
 }
 
 // selects reports whether a change has a selected key, and passes --where and --grep.
@@ -163,7 +163,8 @@ func (f *commitFilter) prefilter(ctx context.Context) view.Filter {
 		case !f.selectsKey(o.Key):
 			return false
 		case canGrep:
-			return f.grepsChange(o.Key, o.Value) || f.search.Match(r.Author) || f.search.Match(r.Message)
+			message := r.Message[:len(messageOf(string(r.Message)))]
+			return f.grepsChange(o.Key, o.Value) || f.search.Match(r.Author) || f.search.Match(message)
 		}
 		return true
 	}

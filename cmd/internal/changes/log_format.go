@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/format"
@@ -22,13 +23,12 @@ import (
 
 // columnNames returns the columns of the output for programs.
 func (w *CommitWriter) columnNames() []string {
+	// In a format such as CSV, scripts rely on the number of columns. So only the formats that name
+	// each cell, such as JSON, get "deleted" and "script".
 	if w.request.Oneline {
 		columns := []string{"rev", "time", "author", "message", "changed", "keys"}
-
-		// In a format such as CSV, scripts rely on the number of columns. So only the formats that
-		// name each cell, such as JSON, get this column.
 		if w.output.NamesCells() {
-			columns = append(columns, "deleted")
+			columns = append(columns, "deleted", "script")
 		}
 		return columns
 	}
@@ -36,6 +36,9 @@ func (w *CommitWriter) columnNames() []string {
 	columns := []string{"rev", "time", "author", "message", "op", "cf", "key", "value", "expires"}
 	if w.request.Raw {
 		columns = append(columns, "file", "offset", "length", "checksum")
+	}
+	if w.output.NamesCells() {
+		columns = append(columns, "script")
 	}
 	if w.request.Field != "" {
 		columns = append(columns, "old")
@@ -55,7 +58,8 @@ type rowBuffer struct {
 // until the next call.
 func (w *CommitWriter) cells(r record, e *engine.Write) []any {
 	w.row.time = r.Stamp.Time()
-	cells := append(w.row.cells[:0], (*uint64)(&r.Rev), &w.row.time, &r.Author, OrAbsent(r.Message))
+	message, place := session.SplitMessage(r.Message)
+	cells := append(w.row.cells[:0], (*uint64)(&r.Rev), &w.row.time, &r.Author, OrAbsent(message))
 
 	if e == nil {
 		// The columns op, cf, key, value and expires are absent.
@@ -72,6 +76,9 @@ func (w *CommitWriter) cells(r record, e *engine.Write) []any {
 	if w.request.Raw {
 		cells = append(cells, r.File, r.Offset, r.Length, fmt.Sprintf("%08x", r.Checksum))
 	}
+	if w.output.NamesCells() {
+		cells = append(cells, OrAbsent(place))
+	}
 	w.row.cells = cells
 	return cells
 }
@@ -86,14 +93,18 @@ func (w *CommitWriter) writeHeading(r record) {
 	WriteHeading(w.s.Data, &w.output, commit, place)
 }
 
-// WriteHeading writes the first line of a transaction for people, with extra after the author. If
-// the message does not fit, it follows on lines of its own. Lines that are wider than the terminal
-// are wrapped.
+// WriteHeading writes the first line of a transaction for people, with extra and the place in a
+// script after the author. If the message does not fit, it follows on lines of its own. Lines that
+// are wider than the terminal are wrapped.
 func WriteHeading(w io.Writer, o *format.Options, c *engine.Commit, extra string) {
 	rev := "rev " + strconv.FormatUint(uint64(c.Rev), 10)
 	rest := "  " + c.Stamp.Time().Local().Format(time.DateTime) + "  " + format.Safe(c.Author) + extra
+	text, place := session.SplitMessage(c.Message)
+	if place != "" {
+		rest += "  " + format.Safe(place)
+	}
 
-	message := strings.Split(strings.TrimSpace(c.Message), "\n")
+	message := strings.Split(strings.TrimSpace(text), "\n")
 	first := "  " + format.Safe(message[0])
 	fitsLine := message[0] == "" || o.Width == 0 || format.Width(rev+rest+first) <= o.Width
 	if len(message) == 1 && fitsLine {

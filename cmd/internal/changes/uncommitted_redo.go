@@ -199,8 +199,8 @@ func (r *redoScript) writeTransaction(c uncommittedTx) error {
 	switch {
 	case !c.isComplete():
 		fmt.Fprintln(r.out, "# INCOMPLETE: the transaction is left open, so these commands write nothing.")
-	case c.Message != "":
-		fmt.Fprintf(r.out, "commit -M %s\n", format.AppendQuote(nil, []byte(c.Message)))
+	case messageOf(c.Message) != "":
+		fmt.Fprintf(r.out, "commit -M %s\n", format.AppendQuote(nil, []byte(messageOf(c.Message))))
 	default:
 		fmt.Fprintln(r.out, "commit")
 	}

@@ -7,7 +7,7 @@
 // Some values that affect a commit travel in the context.Context, so they do not appear in the
 // arguments of any call. These functions set them:
 //
-//   - engine.WithMessage gives the commit a message.
+//   - Session.WithMessage gives the commit a message, and its place in a script.
 //   - engine.WithStampAfter makes the commit's stamp (its hybrid logical clock time) later than the
 //     given one, and so the stamps of all later commits too.
 //   - local.WithCommitTime backdates the commit, as for import --time. The commit fails if the time

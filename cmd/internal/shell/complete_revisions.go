@@ -111,8 +111,8 @@ func revisionNote(r *repair.Record, now time.Time) string {
 
 // commitSummary returns the start of the message of a commit, or else its first change.
 func commitSummary(r *repair.Record) string {
-	if r.Message != "" {
-		firstLine, _, _ := strings.Cut(r.Message, "\n")
+	if message, _ := session.SplitMessage(r.Message); message != "" {
+		firstLine, _, _ := strings.Cut(message, "\n")
 		return format.Cut(format.Safe(firstLine), noteWidth)
 	}
 	if len(r.Writes) == 0 {

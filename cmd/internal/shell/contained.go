@@ -33,7 +33,7 @@ func loadStdinFile(s *session.Session, scripts []session.Script) error {
 		if err != nil {
 			return err
 		}
-		scripts[i] = session.Script{Name: "stdin", Text: string(text)}
+		scripts[i] = session.Script{Name: "stdin", Text: string(text), IsFromStdin: true}
 	}
 	return nil
 }

@@ -34,6 +34,8 @@ type scriptRun struct {
 	conflict   error // The conflict that a transaction was lost to.
 	answer     error // The latest answer, unless a command has succeeded since.
 
+	lastPlace session.Place // of the latest command that has one
+
 	// words holds the words of the current command. Its memory is reused for the next one.
 	words []string
 }
@@ -64,20 +66,33 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 	}
 	defer in.Close()
 
+	// s.Place is the place of .read, if that runs the script.
+	caller := s.Place
+	defer func() { s.Place = caller }()
+	var places placeTracker
+	if sc.File || sc.IsFromStdin {
+		places.script = caller.Enter(name)
+	}
+
 	// The queue collects consecutive writes, so that they share an fsync. The script is read
 	// through it, so that it can run them before a wait for more input.
 	queue := &writeQueue{ctx: ctx, s: s, runner: r, run: run, in: in}
-	return withDeferredErasure(ctx, s, func() error { return r.runCommands(ctx, s, parseScript(s, sc, name, queue), queue, run) })
+	commands := parseScript(s, sc, name, queue)
+	return withDeferredErasure(ctx, s, func() error { return r.runCommands(ctx, s, commands, &places, queue, run) })
 }
 
 // runCommands runs the commands of a script that is read through queue. It returns as script does.
-func (r *Runner) runCommands(ctx context.Context, s *session.Session, commands *words.Script, queue *writeQueue, run *scriptRun) error {
+func (r *Runner) runCommands(
+	ctx context.Context, s *session.Session, commands *words.Script, places *placeTracker, queue *writeQueue, run *scriptRun,
+) error {
 	for {
 		c, readErr := commands.Next()
 		run.words = c.Texts(run.words[:0])
+		place := places.next(commands, c)
+		run.lastPlace = cmp.Or(place, run.lastPlace)
 		unknown, hasUnknown := r.findUnknownCommand(s, commands)
 		if readErr == nil && !hasUnknown {
-			isQueued := queue.add(c, run.words)
+			isQueued := queue.add(c, run.words, place)
 			if isQueued {
 				continue
 			}
@@ -103,6 +118,7 @@ func (r *Runner) runCommands(ctx context.Context, s *session.Session, commands *
 			c = unknown
 			lineErr = r.rejectLine(ctx, s, c)
 		default:
+			s.Place = place
 			lineErr = r.scriptCommand(ctx, s, c, run.words)
 		}
 		if errors.Is(lineErr, ErrQuit) {

@@ -1,0 +1,79 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+
+	"kvsh/engine"
+)
+
+// A commit of a script records its Place, so that the log shows where to resume after a kill. A log
+// record has no field for it, so it is stored at the end of the message, after placeMarker.
+// Whatever shows or searches a message takes the two apart with SplitMessage.
+
+// placeMarker begins with NUL, which no argument of a process can contain.
+const placeMarker = "\x00at "
+
+// A Place is where a command ends in a script, which is how far the script has got once that
+// command has committed. The zero Place stands for a command that is not in a file or on stdin.
+//
+//	job.kvsh:7                 the command ends on line 7
+//	job.kvsh:7:12              it ends with byte 12 of line 7, and another command follows there
+//	job.kvsh:7 > part.kvsh:3   it ends on line 3 of a file that line 7 runs with .read
+type Place struct {
+	Script string // see Enter
+	Line   int    // from 1
+	Column int    // in bytes, from 1; 0 for the last command of a line
+}
+
+// maxScriptName is how many bytes of a script's name each of its commits stores.
+const maxScriptName = 100
+
+// Enter returns Place.Script for a script that the command at p runs.
+func (p Place) Enter(name string) string {
+	if len(name) > maxScriptName {
+		name = "…" + strings.ToValidUTF8(name[len(name)-maxScriptName:], "")
+	}
+	if p.IsZero() {
+		return name
+	}
+	return p.String() + " > " + name
+}
+
+// IsZero reports whether p is in no script.
+func (p Place) IsZero() bool { return p.Script == "" }
+
+func (p Place) String() string { return string(p.appendTo(nil)) }
+
+func (p Place) appendTo(text []byte) []byte {
+	text = append(text, p.Script...)
+	text = strconv.AppendInt(append(text, ':'), int64(p.Line), 10)
+	if p.Column > 0 {
+		text = strconv.AppendInt(append(text, ':'), int64(p.Column), 10)
+	}
+	return text
+}
+
+// WithMessage returns a context whose commits record --message, or else fallback, and s.Place. The
+// place is left out if the message leaves no room for it.
+func (s *Session) WithMessage(ctx context.Context, fallback string) context.Context {
+	message := cmp.Or(s.Settings.Message, fallback)
+	if s.Place.IsZero() {
+		return engine.WithMessage(ctx, message)
+	}
+
+	stored := append(make([]byte, 0, 128), message...)
+	stored = s.Place.appendTo(append(stored, placeMarker...))
+	if len(stored) > engine.MaxMessageSize {
+		return engine.WithMessage(ctx, message)
+	}
+	return engine.WithMessage(ctx, string(stored))
+}
+
+// SplitMessage returns the two parts of a stored message. Either may be empty.
+func SplitMessage(stored string) (message, place string) {
+	message, place, _ = strings.Cut(stored, placeMarker)
+	return message, place
+}

@@ -1,0 +1,33 @@
+package shell
+
+import (
+	"strings"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/repl/words"
+)
+
+// A placeTracker follows the commands of one script, and tells the session.Place of each.
+type placeTracker struct {
+	script       string // session.Place.Script; empty if the commits record no place
+	commandsLeft int    // how many commands of the current line are still to come
+}
+
+// next returns the place of c, which commands.Next has just returned.
+func (t *placeTracker) next(commands *words.Script, c words.ScriptCommand) session.Place {
+	if t.script == "" || len(c.Words) == 0 {
+		return session.Place{}
+	}
+	if line := commands.NewLine(); line != nil {
+		t.commandsLeft = len(line)
+	}
+	t.commandsLeft--
+
+	upToEnd := c.Source()[:c.Words[len(c.Words)-1].End]
+	laterLines := strings.Count(upToEnd[c.Words[0].Start:], "\n")
+	place := session.Place{Script: t.script, Line: c.Position().Line + laterLines}
+	if t.commandsLeft > 0 {
+		place.Column = len(upToEnd) - (strings.LastIndexByte(upToEnd, '\n') + 1)
+	}
+	return place
+}
