@@ -105,7 +105,7 @@ func (c *txCore) liveEntryAt(ikey []byte, key string, at readPoint) (*engine.Ent
 // record its reads for the detection of conflicts.
 func (t *familyTx) isComparable() bool {
 	isOpen := t.err == nil && !t.done
-	return isOpen && len(t.writes) == 0 && t.reads == nil
+	return isOpen && t.writes.Len() == 0 && t.reads == nil
 }
 
 // A changeVisitor receives a version, which it must not keep, and reports whether it wants more.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/table"
 )
 
 // maxGroupTime is the age at which a Group counts as full. It leaves time for the fsync, so that
@@ -18,6 +19,7 @@ type Group struct {
 	commit  *commitGroup // collects the records, see commit.go; nil once fn has returned
 	began   time.Time    // by the real clock, because tests may stop Options.Now
 	members []groupMember
+	writes  table.WriteBuffer // serves one transaction after the other
 }
 
 // A groupMember is a transaction that waits for the commit of its Group.
@@ -93,7 +95,8 @@ func (g *Group) Update(ctx context.Context, fn func(engine.Tx) error) (engine.Re
 	if g.commit == nil {
 		return 0, engine.ErrClosed
 	}
-	core := &txCore{db: g.db, now: g.db.opts.now(), rev: g.commit.rev, group: g.commit}
+	g.writes.Reset()
+	core := &txCore{db: g.db, now: g.db.opts.now(), rev: g.commit.rev, group: g.commit, writes: &g.writes}
 	rev, err := g.commit.addTransaction(ctx, core, func(core *txCore) error { return fn(core.tx(ctx)) })
 	if err != nil {
 		return 0, err

@@ -44,7 +44,7 @@ func (db *DB) Begin(ctx context.Context) (engine.OpenTx, error) {
 	return &openTx{&familyTx{txCore: core, ctx: ctx}}, nil
 }
 
-func (t *openTx) Writes() int { return len(t.writes) }
+func (t *openTx) Writes() int { return t.writes.Len() }
 
 func (t *openTx) Rollback() {
 	if !t.done {
@@ -92,7 +92,7 @@ func (t *openTx) commit(ctx context.Context) error {
 	}
 	defer done()
 
-	if len(t.writes) == 0 {
+	if t.writes.Len() == 0 {
 		// The transaction wrote nothing and read one consistent state, so there
 		// can be no conflict.
 		t.notifyCommitted(t.rev)
@@ -112,7 +112,9 @@ func (t *openTx) commit(ctx context.Context) error {
 		if err := t.checkConflicts(ctx, core); err != nil {
 			return err
 		}
-		core.writes, core.writeSize, core.writeList, core.onCommit = t.writes, t.writeSize, t.writeList, t.onCommit
+		core.writes, core.writeSize = t.writes, t.writeSize
+		// Free the writes before the flush that follows a large commit.
+		core.onCommit = append(slices.Clip(t.onCommit), func(engine.Rev) { t.Rollback() })
 		return nil
 	})
 	return err
@@ -227,7 +229,7 @@ func (db *DB) changedSince(ctx context.Context, core *txCore, after log.Position
 		return nil, errOtherState
 	}
 
-	for _, v := range core.group.pending {
+	for _, v := range core.group.pending() {
 		if match(v.Key) {
 			return v.Key, nil
 		}
