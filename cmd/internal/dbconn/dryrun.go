@@ -3,7 +3,6 @@ package dbconn
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"kvsh/cmd/internal/prefetch"
@@ -37,11 +36,11 @@ func (c *Conn) updateDry(ctx context.Context, fn writeFunc) (WriteResult, error)
 		return w, c.attempt(ctx, fn, c.Family(tx))
 	}
 
-	recorded := recordingTx{Tx: tx, written: map[QueuedKey]bool{}}
+	recorded := recordingTx{Tx: tx, written: new(keySet)}
 	if err := c.attempt(ctx, fn, c.Family(recorded)); err != nil {
 		return w, err
 	}
-	return w, show(changesOf(ctx, store, tx, sortedKeys(recorded.written)))
+	return w, show(changesOf(ctx, store, tx, recorded.written.sorted()))
 }
 
 // PreviewTx shows what the commit of the open transaction would change, if a person is watching. It
@@ -89,7 +88,7 @@ func CompareKeys(ctx context.Context, store Reader, tx engine.Tx, keys []QueuedK
 type recordingTx struct {
 	engine.Tx
 	family  string
-	written map[QueuedKey]bool // shared with the views that In and WithContext return
+	written *keySet // shared with the views that In and WithContext return
 }
 
 func (tx recordingTx) In(family string) engine.Tx {
@@ -117,4 +116,4 @@ func (tx recordingTx) Delete(key string) error {
 	return tx.Tx.Delete(key)
 }
 
-func (tx recordingTx) record(key string) { tx.written[QueuedKey{tx.family, strings.Clone(key)}] = true }
+func (tx recordingTx) record(key string) { tx.written.add(tx.family, key) }

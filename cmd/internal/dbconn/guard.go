@@ -108,7 +108,7 @@ func (tx *guardedTx) check(key string, value []byte) error {
 	if isKnownPlain || secret.Is(value) {
 		return nil
 	}
-	if tx.conn.tx == nil || tx.conn.tx.queued[QueuedKey{tx.family, key}] {
+	if tx.conn.tx == nil || tx.conn.tx.queued.has(tx.family, key) {
 		return refuseSecret(tx.Tx, key)
 	}
 	return tx.checkCommitted(key)
@@ -169,7 +169,7 @@ func (c *Conn) ValueToReplace(ctx context.Context, tx engine.Tx, key string) (va
 		value = e.Value
 		return err
 	}
-	if c.tx == nil || c.tx.queued[QueuedKey{c.options.Family, key}] {
+	if c.tx == nil || c.tx.queued.has(c.options.Family, key) {
 		err = read(tx)
 	} else {
 		err = c.ViewCommitted(ctx, read)
@@ -183,7 +183,7 @@ func (c *Conn) HasSecret(ctx context.Context, keys []string) (found bool) {
 	_ = c.ViewCommitted(ctx, func(tx engine.Tx) error {
 		for _, key := range prefetch.All(tx, keys) {
 			view := tx
-			if c.tx != nil && c.tx.queued[QueuedKey{c.options.Family, key}] {
+			if c.tx != nil && c.tx.queued.has(c.options.Family, key) {
 				view = c.Family(c.tx.WithContext(ctx))
 			}
 			e, _ := view.Get(key)

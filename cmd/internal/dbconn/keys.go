@@ -2,24 +2,41 @@ package dbconn
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"iter"
-	"maps"
-	"slices"
 
 	"kvsh/cmd/internal/prefetch"
 	"kvsh/engine"
+	"kvsh/engine/table"
 )
 
 // A QueuedKey is a key together with its column family, typically one that the open transaction
 // sets or deletes.
 type QueuedKey struct{ Family, Key string }
 
-func sortedKeys(keys map[QueuedKey]bool) []QueuedKey {
-	return slices.SortedFunc(maps.Keys(keys), func(a, b QueuedKey) int {
-		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key))
-	})
+// A keySet is a set of keys that takes little memory, because a transaction may have millions.
+type keySet struct{ keys table.WriteBuffer }
+
+func (s *keySet) add(family, key string) {
+	if s.has(family, key) {
+		return
+	}
+	var space [128]byte
+	s.keys.Put(&table.Version{Key: table.AppendKey(space[:0], family, key)})
+}
+
+func (s *keySet) has(family, key string) bool {
+	var space [128]byte
+	return s.keys.Get(table.AppendKey(space[:0], family, key), new(table.Version))
+}
+
+// sorted returns the keys, sorted by family and key.
+func (s *keySet) sorted() (keys []QueuedKey) {
+	for all := s.keys.Source(); all.Next(); {
+		family, key := table.SplitKey(all.Cur().Key)
+		keys = append(keys, QueuedKey{string(family), string(key)})
+	}
+	return keys
 }
 
 // Prefetched iterates over keys, and announces them in batches to each of txs before it yields
