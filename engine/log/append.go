@@ -73,13 +73,18 @@ func OpenAppender(dir string, sync bool, segmentSize int64) (Appender, error) {
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	return &walAppender{l, file}, nil
+	return &walAppender{log: l, file: file}, nil
 }
 
 type walAppender struct {
-	log  *wal.Log
-	file reflect.Value // the private field in which log keeps its open segment
+	log   *wal.Log
+	file  reflect.Value // the private field in which log keeps its open segment
+	batch wal.Batch     // empty between calls of Append
 }
+
+// maxReusedBatch is the size in bytes up to which a batch is used again. The library never frees
+// its memory.
+const maxReusedBatch = 1 << 20
 
 // segmentFileOf returns the private field sfile of the struct that l points to. The library offers
 // no way to close a log without syncing it. See walAppender.Close and TestWALHasSegmentFile.
@@ -98,11 +103,18 @@ func (a *walAppender) Append(first engine.Rev, records [][]byte) error {
 	if len(records) == 1 {
 		return a.log.Write(uint64(first), records[0])
 	}
-	var b wal.Batch // do not reuse it: the library never frees its memory
+
+	size := 0
 	for i, r := range records {
-		b.Write(uint64(first)+uint64(i), r)
+		a.batch.Write(uint64(first)+uint64(i), r)
+		size += len(r)
 	}
-	return a.log.WriteBatch(&b)
+	err := a.log.WriteBatch(&a.batch)
+	a.batch.Clear()
+	if size > maxReusedBatch {
+		a.batch = wal.Batch{}
+	}
+	return err
 }
 
 func (a *walAppender) Last() (engine.Rev, error) {
