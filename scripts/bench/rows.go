@@ -67,6 +67,8 @@ var extraRows = []namedRow{
 	{"log-key", (*bench).logOfKey},
 	{"lived-all", func(b *bench) error { return b.lived(true) }},
 	{"script-atomic", (*bench).atomicScript},
+	{"sets-atomic", (*bench).atomicSets},
+	{"sets-script", (*bench).separateSets},
 	{"greeting", (*bench).greeting},
 	{"tab", (*bench).tabAtPrompt},
 	{"growth-tree", (*bench).growingTree},

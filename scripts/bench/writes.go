@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"strings"
 )
 
@@ -135,35 +134,6 @@ func mixedLine(i int) (kvsh, sql string) {
 func setAndGetLines(i int) (kvsh, sql string) {
 	kvsh, sql = setLine(i)
 	return kvsh + "\nget " + jobKey(i), sql + "\nselect value from kv where key='" + jobKey(i) + "';"
-}
-
-// atomicScript sets random keys in one transaction, in a database that has one key.
-func (b *bench) atomicScript() error {
-	n := b.values / 10
-	key := func(i int) string { return fmt.Sprintf("key:%016x", rand.NewPCG(1, uint64(i)).Uint64()) }
-	return b.measure(row{
-		title: withCommas(n) + " sets of random keys in one transaction",
-		kvsh: func(k *binary) job {
-			script := b.file("random.kvsh", "", n, func(w io.Writer, i int) { fmt.Fprintln(w, "set", key(i), setValue) })
-			path := b.temp("atomic.kv")
-			reset := func() {
-				b.must(remove(path))
-				b.do(k.command(path, "set", "first", setValue))
-			}
-			return b.writing(reset, k.command(path, "--atomic").reading(script), k.command(path, "list", "-v").answering(sameLines))
-		},
-		peers: []peer{{"sqlite3", func() job {
-			script := b.file("random.sql", "", n, func(w io.Writer, i int) { fmt.Fprintln(w, upsert(key(i))) })
-			path := b.temp("atomic.db")
-			reset := func() {
-				b.must(remove(path))
-				b.do(sqlite(path, nil, "pragma journal_mode=wal", createPairs, upsert("first")))
-			}
-			write := sqlite(path, writePragmas, "pragma cache_size=-262144", "begin", ".read "+script, "commit")
-			return b.writing(reset, write, sqlite(path, nil, "select * from kv").answering(sameLines))
-		}}},
-		limits: []limit{{0, "sqlite3"}},
-	})
 }
 
 // script pipes writes into one process. Each is a durable transaction. kvsh shares an fsync among them, and sqlite3 does not,

@@ -12,4 +12,14 @@ var scriptMutants = []mutant{
 		old: "if t.commandsLeft > 0 {", new: "if t.commandsLeft < 0 {",
 		tests: "^TestScripts$/^script_place$",
 	},
+	{
+		name: "script: keys with one hash are one key", promise: "a transaction keeps every write", file: "engine/table/writebuffer.go",
+		old: "if bytes.Equal(recordKey(record), ikey) {", new: "if bytes.Equal(ikey, ikey) {",
+		tests: "^TestWriteBufferTellsCollidingKeysApart$",
+	},
+	{
+		name: "script: a damaged table gets a filter", promise: "damage is reported", file: "engine/table/bloom.go",
+		old: "if err == nil {", new: "if err == nil || true {",
+		tests: "^TestFilterHidesNoDamage$",
+	},
 }
