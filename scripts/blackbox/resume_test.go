@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -45,7 +44,7 @@ func TestKilledScriptResumes(t *testing.T) {
 		if got != strconv.Itoa(total) {
 			t.Errorf("after kills at %v, the total is %s, want %d", places, got, total)
 		}
-		t.Logf("killed at %v: total %s, want %d", places, got, total)
+		t.Logf("killed at %s: total %s, want %d", strings.Join(places, " and "), got, total)
 	})
 }
 
@@ -77,18 +76,25 @@ func increments(r *rand.Rand) (script string, total int) {
 }
 
 // killScript runs a script, and kills it at some time after its first commit. The script cannot
-// end before that, because the pipe has no room for the rest of its output.
+// end before that, because nobody reads its output, which does not fit in the pipe.
 func (d db) killScript(t *testing.T, r *rand.Rand, file string) {
-	c := d.command(t.Context(), "-f", file)
-	out, pipeErr := c.StdoutPipe()
+	total := func() string { return d.must(t, "", "get", "--default", "0", "total") }
+	before := total()
+	c := d.command(t.Context(), "-q", "-f", file)
+	_, pipeErr := c.StdoutPipe()
 	if err := errors.Join(pipeErr, c.Start()); err != nil {
 		t.Fatal(err)
 	}
-	_, readErr := io.CopyN(io.Discard, out, 1+r.Int64N(40<<10))
-	time.Sleep(time.Duration(r.Int64N(int64(10 * time.Millisecond))))
-	killErr := c.Process.Kill()
+	for start := time.Now(); total() == before; {
+		if time.Since(start) > commandLimit {
+			t.Fatal("the script commits nothing")
+		}
+	}
+
+	time.Sleep(time.Duration(r.Int64N(int64(50 * time.Millisecond))))
+	err := c.Process.Kill()
 	_ = c.Wait()
-	if err := errors.Join(readErr, killErr); err != nil || c.ProcessState.Exited() {
+	if err != nil || c.ProcessState.Exited() {
 		t.Fatalf("the script was not killed: %v, %v", err, c.ProcessState)
 	}
 }
