@@ -17,7 +17,7 @@ var (
 	instantWords = []string{
 		"at", "t", "ts", "time", "timestamp", "date", "datetime", "epoch", "unix", "unixtime", "when",
 		"mtime", "ctime", "atime", "created", "updated", "modified", "published", "started", "finished",
-		"seen", "due", "deadline", "expires", "expiry", "expiration", "exp", "iat", "stamp", "login",
+		"seen", "due", "deadline", "expires", "expiry", "expiration", "exp", "iat", "stamp",
 		"added", "changed", "closed", "logged", "measured", "opened", "posted", "since", "until",
 	}
 	instantQualifiers = []string{"on", "utc", "s", "sec", "secs", "seconds", "ms", "millis"}

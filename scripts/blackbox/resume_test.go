@@ -113,7 +113,7 @@ func (d db) lastPlace(t *testing.T) string {
 	return place
 }
 
-// blankUpTo removes the commands up to a place, as docs/recovery.md does.
+// blankUpTo removes the commands up to a place, as docs/recovery.md says.
 func blankUpTo(t *testing.T, script, place string) string {
 	program := "1," + place + "s/.*//"
 	if line, column, ok := strings.Cut(place, ":"); ok {
