@@ -6,58 +6,19 @@ import (
 	"iter"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
-	"kvsh/format"
 )
 
-// A bulk deletion, such as del 'session:*', has three steps, which deleteSelected runs:
-//
-//	1. planDeletion counts the selected keys, and collects the first few for a preview.
-//	2. The user confirms. No lock is held meanwhile, so other processes may write.
-//	3. deletePlan.execute scans the selection again, and deletes the keys in one commit.
-//
-// Step 3 must not delete data that the user was not asked about. So the plan is "pinned" to the
-// revision that step 1 has read, and a key that was written after that revision is "spared": it is
-// kept, and the user is told. With -y, or inside a transaction, the plan is not pinned.
+// A bulk deletion, such as del 'session:*', has the three steps that bulk.go describes.
 
 // maxDeletesInMemory is the number of keys above which a deletion is streamed, if that is possible.
 const maxDeletesInMemory = 100_000
 
-// A deletePlan says which keys a bulk deletion covers.
-type deletePlan struct {
-	sel      *query.Selector
-	keyRange engine.Range
-	count    int64 // the number of keys that were selected when the plan was made
-
-	// isPinned means that the user is asked about the state at pinnedRev. Keys that are written
-	// after that revision are spared. pinnedStore is the store that the revision belongs to, which
-	// a restore may replace while the user decides.
-	isPinned    bool
-	pinnedRev   engine.Rev
-	pinnedStore dbconn.Reader
-
-	// pinnedStamps maps each key that was selected at pinnedRev to the timestamp of its last write.
-	// It is set only for a database on a server, where revisions alone are not enough: after
-	// FLUSHALL, Redis uses the same revisions again, and a client that stays connected does not
-	// notice.
-	pinnedStamps map[string]engine.Stamp
-}
-
-// spares reports whether a selected key must be kept, because the user was not asked about it.
-func (p *deletePlan) spares(e *engine.Entry) bool {
-	if p.pinnedStamps != nil {
-		stamp, wasSelected := p.pinnedStamps[e.Key]
-		if !wasSelected || stamp != e.Stamp {
-			return true
-		}
-	}
-	return p.isPinned && e.Rev > p.pinnedRev
-}
+// A deletePlan is the bulkPlan of a deletion.
+type deletePlan struct{ bulkPlan }
 
 // A bulkDeletion is the result of a deletePlan.
 type bulkDeletion struct {
@@ -76,37 +37,19 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 	if err != nil {
 		return err
 	}
-
-	if plan.count > 0 {
-		preview.Show()
-		sel.Warn(ctx, s)
-		if err := s.Confirm(sel.DescribeDeletion(plan.count, s.Settings.Family)); err != nil {
-			return err
-		}
-	} else {
-		sel.ExplainEmpty(ctx, s)
-		sel.Warn(ctx, s)
-		if err := s.DB.Refusal(); err != nil {
-			return err
-		}
+	if err := plan.confirm(ctx, s, preview, sel.DescribeDeletion(plan.count, s.Settings.Family)); err != nil {
+		return err
 	}
 
 	result, err := plan.execute(ctx, s)
-	if plan.isPinned && s.DB.RefreshIfReplaced(err) {
-		// The user has confirmed the deletion of another database's keys, so start over.
-		s.Alert("the database was replaced after the confirmation prompt")
+	if plan.reopenIfReplaced(s, err) {
 		return deleteSelected(ctx, s, sel, mayBeEmpty)
 	}
 	if err != nil {
 		return err
 	}
 
-	switch {
-	case result.spared == 1:
-		s.Alert("1 key changed after the confirmation prompt and was not deleted")
-	case result.spared > 1:
-		s.Alert(format.Plural(result.spared, "key") + " changed after the confirmation prompt and were not deleted")
-	}
+	noteSpared(s, result.spared, "deleted")
 	if err := s.Number("deleted", result.deleted); err != nil {
 		return err
 	}
@@ -114,20 +57,9 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 		if mayBeEmpty {
 			return nil // The user only wants no such keys to be left.
 		}
-		return nothingToDelete(s)
+		return nothingSelected(s, "no keys selected; --ignore-missing makes that a success")
 	}
 	return s.Acknowledge(result.write)
-}
-
-// nothingToDelete returns the answer for an empty selection. Its status ends a script of sh under
-// set -e, whose author needs to know why. But cron would mail a message after each quiet night, so
-// there is one only on a terminal, or in strict mode.
-func nothingToDelete(s *session.Session) error {
-	isStrictCommand := s.Settings.Strict && s.Origin == session.FromArgs
-	if s.ErrTerminal || isStrictCommand {
-		s.Note("no keys selected; --ignore-missing makes that a success")
-	}
-	return exit.ErrNothingSelected
 }
 
 // planDeletion counts the selected keys. It also returns a preview of them, or nil if the session
@@ -139,7 +71,7 @@ func planDeletion(ctx context.Context, s *session.Session, sel *query.Selector) 
 	}
 	keyRange.KeysOnly = true
 
-	plan := &deletePlan{sel: sel, keyRange: keyRange}
+	plan := &deletePlan{bulkPlan{sel: sel, keyRange: keyRange}}
 	preview := s.NewPreview()
 	err = s.DB.View(ctx, func(tx engine.Tx) (err error) {
 		selected := sel.StrictFilter(ctx, tx)
@@ -147,18 +79,7 @@ func planDeletion(ctx context.Context, s *session.Session, sel *query.Selector) 
 		if err != nil || plan.count == 0 {
 			return err
 		}
-
-		// With -y nobody is asked, and inside a transaction nothing can change meanwhile.
-		if s.Settings.Yes || s.DB.InTx() {
-			return nil
-		}
-		plan.pinnedStore = s.DB.Reader()
-		if dbpath.IsURL(s.Path()) && !s.Settings.DryRun {
-			if err := plan.pinStamps(selected); err != nil {
-				return err
-			}
-		}
-		return plan.pin(selected)
+		return plan.pinIfAsking(s, selected)
 	})
 	return plan, preview, err
 }
@@ -196,45 +117,6 @@ func countDeletes(tx engine.Tx, r engine.Range, p *session.Preview, family strin
 	return n, err
 }
 
-// pin restricts the plan to the state that tx sees. A limit could select other keys later, so pin
-// replaces it with the first and the last key that it selects now.
-func (p *deletePlan) pin(tx engine.Tx) error {
-	p.isPinned, p.pinnedRev = true, tx.Rev()
-	if p.keyRange.Limit == 0 {
-		return nil
-	}
-
-	first, last := "", ""
-	for e, err := range tx.Scan(p.keyRange) {
-		if err != nil {
-			return err
-		}
-		if first == "" {
-			first = e.Key
-		}
-		last = e.Key
-	}
-
-	// The scan may have run in reverse. To is exclusive, and a NUL byte makes the next possible
-	// key.
-	p.keyRange.Limit = 0
-	p.keyRange.From = min(first, last)
-	p.keyRange.To = max(first, last) + "\x00"
-	return nil
-}
-
-// pinStamps records the selected keys, and when each was last written.
-func (p *deletePlan) pinStamps(tx engine.Tx) error {
-	p.pinnedStamps = map[string]engine.Stamp{}
-	for e, err := range tx.Scan(p.keyRange) {
-		if err != nil {
-			return err
-		}
-		p.pinnedStamps[e.Key] = e.Stamp
-	}
-	return nil
-}
-
 // execute deletes the keys. Outside a transaction, a dry run only returns their count.
 func (p *deletePlan) execute(ctx context.Context, s *session.Session) (bulkDeletion, error) {
 	onlyCounts := s.Settings.DryRun && !s.DB.InTx()
@@ -250,9 +132,8 @@ func (p *deletePlan) execute(ctx context.Context, s *session.Session) (bulkDelet
 // deleteInMemory deletes the keys in an ordinary transaction.
 func (p *deletePlan) deleteInMemory(ctx context.Context, s *session.Session) (result bulkDeletion, err error) {
 	result.write, err = s.DB.Update(ctx, func(tx engine.Tx) error {
-		// Update reopens a database that was replaced, whose keys the user has not seen.
-		if p.isPinned && s.DB.Reader() != p.pinnedStore {
-			return engine.ErrReplaced
+		if err := p.checkStore(s); err != nil {
+			return err
 		}
 
 		// Collect the keys first, because deleting them would disturb the scan.

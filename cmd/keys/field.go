@@ -2,6 +2,7 @@ package keys
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func (f fieldFlag) notFound(err error) error {
 // refusal converts an error of package field into a usage error. If err is nil or already an
 // *exit.Error, it is returned unchanged.
 func (f fieldFlag) refusal(err error) error {
-	if e := (*exit.Error)(nil); err == nil || errors.As(err, &e) {
+	if _, isExit := errors.AsType[*exit.Error](err); err == nil || isExit {
 		return err
 	}
 	return exit.Usagef("field %s: %v", quote.Word(string(f)), err)
@@ -89,20 +90,42 @@ func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) 
 	if f == "" {
 		return text, nil
 	}
+	value, err := parseFieldValue(text, isJSON)
+	if err != nil {
+		return nil, cmp.Or(secret.Refuse(old.Value), err)
+	}
+	return f.assign(old, exists, value)
+}
+
+// A fieldValue is a value that the user has given for a field.
+type fieldValue struct {
+	text   []byte // as it was given
+	isJSON bool   // text is JSON, and not the content of a string
+	json   []byte // as it is stored
+}
+
+func parseFieldValue(text []byte, isJSON bool) (fieldValue, error) {
+	if !utf8.Valid(text) {
+		return fieldValue{}, exit.Usagef("the value is not valid UTF-8, which JSON cannot hold")
+	}
+	if !isJSON {
+		return fieldValue{text: text, json: field.Quote(string(text))}, nil
+	}
+	v := field.Parse(text)
+	if v.Kind == field.Text {
+		return fieldValue{}, errNotJSON(text)
+	}
+	return fieldValue{text: text, isJSON: true, json: v.Raw}, nil
+}
+
+// assign is set for a value that has been parsed. f must not be empty.
+func (f fieldFlag) assign(old engine.Entry, exists bool, value fieldValue) ([]byte, error) {
 	return f.put(old, exists, func(current field.Value) ([]byte, error) {
-		switch {
-		case !utf8.Valid(text):
-			return nil, exit.Usagef("the value is not valid UTF-8, which JSON cannot hold")
-		case isJSON:
-			v := field.Parse(text)
-			if v.Kind == field.Text {
-				return nil, errNotJSON(text)
-			}
-			return v.Raw, nil
-		case current.Kind != field.Missing && current.Kind != field.Null && current.Kind != field.String:
-			return nil, f.wouldBecomeString(current.Kind, text)
+		takesString := current.Kind == field.Missing || current.Kind == field.Null || current.Kind == field.String
+		if !value.isJSON && !takesString {
+			return nil, f.wouldBecomeString(current.Kind, value.text)
 		}
-		return field.Quote(string(text)), nil
+		return value.json, nil
 	})
 }
 
@@ -114,7 +137,7 @@ var errSameType = errors.New("the value has the type of the field")
 func (f fieldFlag) wouldBecomeString(kind field.Kind, text []byte) error {
 	e := exit.Usagef("field %s is %s, and would become a string", quote.Word(string(f)), kind.Describe())
 	if kind == field.List {
-		return e.WithHint("add --append to add an element, or --parse to replace the whole array")
+		return e.WithHint("set --append adds an element, and --parse replaces the whole array")
 	}
 	if kind != field.Object && field.Parse(text).Kind == kind {
 		e.Err = errSameType

@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// Put, Delete and Omit change fields of a JSON object or array. They splice the text, so every
-// other byte stays as it is, including white space, the order of names and the spelling of numbers.
+// Put, Delete, Remove and Omit change fields of a JSON object or array. They splice the text, so
+// every other byte stays as it is, including white space, the order of names and the spelling of
+// numbers.
 //
 // Put and Delete first call locate, which follows the path as far as it exists. In {"a":{"b":1}},
 // the path a.c.d ends at the object {"b":1}, with .a walked and .c.d left. Put then creates the
@@ -244,6 +245,31 @@ func Delete(doc []byte, path string) ([]byte, error) {
 		return nil, ErrMissing
 	}
 	return without(doc, []int{p.start}), nil
+}
+
+// Remove returns a copy of doc in which the array at path lacks the elements for which isUnwanted
+// returns true. If the field is missing or null, the error is ErrMissing.
+func Remove(doc []byte, path string, isUnwanted func(element Value) bool) ([]byte, error) {
+	p, err := locate(doc, path)
+	if err != nil {
+		return nil, err
+	}
+	switch kind := p.valueIn(doc).Kind; {
+	case p.crossesArray(doc):
+		return nil, p.errNeedsIndex()
+	case p.rest != "" || kind == Null:
+		return nil, ErrMissing
+	case kind != List:
+		return nil, fmt.Errorf("%s is %s, not an array", p.describe(), kind.Describe())
+	}
+
+	var starts []int
+	eachMember(doc, p.start, func(m member) {
+		if isUnwanted(span{start: m.value, end: m.end}.valueIn(doc)) {
+			starts = append(starts, m.value)
+		}
+	})
+	return without(doc, starts), nil
 }
 
 // Omit returns a copy of doc without the fields that Get would find at the paths. It sets found[i]

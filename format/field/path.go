@@ -81,6 +81,22 @@ func Parent(path string) string {
 	return strings.TrimSuffix(path, last)
 }
 
+// CutPath splits a text of the form PATH=VALUE at the first = that is not in a quoted name. found
+// is false if there is none.
+func CutPath(text string) (path, value string, found bool) {
+	for i := 0; i < len(text); i++ {
+		beginsName := i == 0 || text[i-1] == '.'
+		switch {
+		case text[i] == '=':
+			return text[:i], text[i+1:], true
+		case text[i] == '"' && beginsName:
+			// A quote that is never closed is an ordinary character, for which stringEnd gives -1.
+			i = max(i, stringEnd([]byte(text), i)-1)
+		}
+	}
+	return text, "", false
+}
+
 // withDot converts a path from the user, in which the first dot is optional, to the internal form.
 func withDot(path string) string { return "." + strings.TrimPrefix(path, ".") }
 
@@ -99,6 +115,12 @@ func rootOf(doc []byte) (span, error) {
 	}
 	start := skip(doc, len(doc)-len(text))
 	return span{start: start, end: start + len(v.Raw)}, nil
+}
+
+// BeginsObject reports whether doc is an object, provided that it is valid JSON.
+func BeginsObject(doc []byte) bool {
+	text := trimByteOrderMark(doc)
+	return after(text, skip(text, 0), '{') > 0
 }
 
 // trimByteOrderMark removes the mark that Windows programs write before a JSON object or array.

@@ -67,8 +67,10 @@ func Each[T any](ctx context.Context, s *session.Session, tx engine.Tx, r engine
 
 	// The wrappers that Filter adds would filter on one core, so the pipeline takes over their work and scans the transaction
 	// inside. Filter adds only one of the two. The limit counts entries that pass, so it moves to the pipeline as well.
-	// A filter that may refuse stays in place, because its own Scan is what reports the refusal.
-	if filtered, ok := tx.(*filteredTx); ok && !filtered.mayRefuse {
+	// A filter that may refuse stays in place if there is a limit, because its Scan may have to read past that limit.
+	filtered, isFiltered := tx.(*filteredTx)
+	mayRefuse := isFiltered && filtered.mayRefuse
+	if isFiltered && (!mayRefuse || r.Limit == 0) {
 		if !filtered.keepsObservations {
 			filtered.where.observed().Reset()
 		}
@@ -80,7 +82,10 @@ func Each[T any](ctx context.Context, s *session.Session, tx engine.Tx, r engine
 		tx, p.skippedSecrets, p.limit = plain.Tx, plain.skipped, r.Limit
 		r.Limit = 0
 	}
-	return p.run(ctx, tx.Scan(r))
+	if err := p.run(ctx, tx.Scan(r)); err != nil || !mayRefuse {
+		return err
+	}
+	return filtered.where.Refusal()
 }
 
 // EachOf runs a job on entries that have already been read, on all cores.

@@ -1,0 +1,211 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"kvsh/cmd/internal/changes"
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+// A bulkEdit applies --set, --unset and --remove to a selection, in the three steps that bulk.go
+// describes.
+type bulkEdit struct {
+	bulkPlan
+	s       *session.Session
+	changes fieldChanges
+	spared  int64 // the number of records that the latest scan has spared
+}
+
+// editSelected asks for confirmation, changes the selected records, and prints how many have changed.
+// A dry run prints the changes instead.
+func editSelected(ctx context.Context, s *session.Session, sel *query.Selector, changes fieldChanges) error {
+	if err := s.DB.CheckWritable(); err != nil {
+		return err
+	}
+	keyRange, err := sel.Resolve(ctx)
+	if err != nil {
+		return err
+	}
+	keyRange.Borrow = true
+	e := &bulkEdit{bulkPlan: bulkPlan{sel: sel, keyRange: keyRange}, s: s, changes: changes}
+
+	isDry := s.Settings.DryRun && !s.DB.InTx()
+	var preview *session.Preview
+	if !isDry {
+		preview = s.NewPreview()
+	}
+	if err := e.plan(ctx, preview); err != nil {
+		return err
+	}
+	if err := e.confirm(ctx, s, preview, "edit "+sel.Describe(e.count, s.Settings.Family)); err != nil {
+		return err
+	}
+
+	switch {
+	case e.count == 0:
+		if err := s.Number("changed", 0); err != nil {
+			return err
+		}
+		return nothingSelected(s, "no keys selected")
+	case isDry:
+		return e.showDryRun(ctx)
+	}
+
+	result, w, err := e.execute(ctx)
+	if e.reopenIfReplaced(s, err) {
+		return editSelected(ctx, s, sel, changes)
+	}
+	if err != nil {
+		return exit.WithHintToSplit(err, "edit the keys in parts, with --from and --to")
+	}
+
+	noteSpared(s, e.spared, "edited")
+	if err := s.Number("changed", result.Changed); err != nil || result.Changed == 0 {
+		return err
+	}
+	return s.Acknowledge(w)
+}
+
+// plan counts the selected keys, and adds their changes to the preview, which may be nil.
+func (e *bulkEdit) plan(ctx context.Context, preview *session.Preview) error {
+	s := e.s
+	return s.DB.View(ctx, func(tx engine.Tx) (err error) {
+		selected := e.sel.StrictFilter(ctx, tx)
+		e.count, err = e.countSelected(ctx, selected)
+		if err != nil || e.count == 0 {
+			return err
+		}
+
+		// Strict mode must raise its doubts before the write begins.
+		if preview != nil || s.Settings.Strict {
+			err := e.eachChange(ctx, tx, func(old *engine.Entry, changed []byte) error {
+				if preview != nil {
+					preview.Add(s.Settings.Family, difference(old, changed))
+				}
+				return e.changes.checkLosses(s, old)
+			})
+			if err != nil {
+				return err
+			}
+		}
+		if s.Settings.DryRun {
+			return nil
+		}
+		return e.pinIfAsking(s, selected)
+	})
+}
+
+func (e *bulkEdit) countSelected(ctx context.Context, selected engine.Tx) (n int64, err error) {
+	if e.sel.Where == nil {
+		return selected.Count(e.keyRange)
+	}
+	err = query.Each(ctx, e.s, selected, e.keyRange, query.EntryJob(func(*engine.Entry) error {
+		n++
+		return nil
+	}))
+	return n, err
+}
+
+func (e *bulkEdit) showDryRun(ctx context.Context) error {
+	s := e.s
+	write, end := changes.DryRunRows(s)
+	hasChanges := false
+	err := s.DB.View(ctx, func(tx engine.Tx) error {
+		return e.eachChange(ctx, tx, func(old *engine.Entry, changed []byte) error {
+			hasChanges = true
+			return write(s.Settings.Family, difference(old, changed))
+		})
+	})
+	if err := errors.Join(err, end()); err != nil {
+		return err
+	}
+	if !hasChanges {
+		s.Note("no key would change")
+	}
+	return s.Acknowledge(dbconn.WriteResult{Dry: true})
+}
+
+func difference(old *engine.Entry, changed []byte) history.Difference {
+	return history.Difference{Key: old.Key, Old: old, New: &engine.Entry{Key: old.Key, Value: changed, Expires: old.Expires}}
+}
+
+// execute commits the changes. If another process writes a key of the range meanwhile, UpdateLarge
+// computes them again, so that write is not lost.
+func (e *bulkEdit) execute(ctx context.Context) (result engine.LoadResult, w dbconn.WriteResult, err error) {
+	s, family := e.s, e.s.Settings.Family
+	isInRange, err := e.sel.Tester(ctx)
+	if err != nil {
+		return result, w, err
+	}
+	isInvolved := func(written, key string) bool { return written == family && isInRange(key) }
+
+	ctx, end := s.WithProgress(ctx, "edit")
+	defer end()
+	compute := func(tx engine.Tx) dbconn.Writes { return e.writes(ctx, tx.In(family), family) }
+	err = s.DB.View(ctx, func(tx engine.Tx) (err error) {
+		if err := e.checkStore(s); err != nil {
+			return err
+		}
+		result, w, err = s.DB.UpdateLarge(ctx, tx, compute, isInvolved)
+		return err
+	})
+	return result, w, err
+}
+
+// writes yields the write of each record that changes, labeled with family.
+func (e *bulkEdit) writes(ctx context.Context, tx engine.Tx, family string) dbconn.Writes {
+	return func(yield func(engine.Write, error) bool) {
+		isWanted := true
+		err := e.eachChange(ctx, tx, func(old *engine.Entry, changed []byte) error {
+			isWanted = yield(engine.Write{Family: family, Key: old.Key, Value: changed, Expires: old.Expires}, nil)
+			if !isWanted {
+				return query.ErrEnough
+			}
+			return nil
+		})
+		if err != nil && isWanted {
+			yield(engine.Write{}, err)
+		}
+	}
+}
+
+// An editedRecord is the result of fieldChanges.apply.
+type editedRecord struct {
+	changed []byte
+	err     error
+}
+
+// eachChange applies the changes to the selected records on all cores. It calls use, in order, with
+// each record that changes and is not spared. use must not keep old.
+func (e *bulkEdit) eachChange(ctx context.Context, tx engine.Tx, use func(old *engine.Entry, changed []byte) error) error {
+	work := func(entries []*engine.Entry, results []editedRecord) {
+		for i, old := range entries {
+			results[i].changed, results[i].err = e.changes.apply(old.Value)
+		}
+	}
+
+	e.spared = 0
+	return query.Each(ctx, e.s, e.sel.StrictFilter(ctx, tx), e.keyRange, query.Job[editedRecord]{
+		NewWorker: func(context.Context) query.Worker[editedRecord] { return work },
+		Use: func(old *engine.Entry, r *editedRecord) error {
+			switch {
+			case r.changed == nil && r.err == nil:
+				return nil
+			case e.spares(old):
+				e.spared++
+				return nil
+			case r.err != nil:
+				return fmt.Errorf("key %s: %w", quote.Word(old.Key), r.err)
+			}
+			return use(old, r.changed)
+		},
+	})
+}
