@@ -25,17 +25,53 @@ type pathEnd struct {
 	span
 	walked string // the path to that value
 	rest   string // the rest of the path; empty if the value is the field itself
+
+	// last is the last member of the value, if that is an object and locateName has seen it.
+	last member
 }
 
 // locate follows a path as far as it exists. Unlike Get, it enters an array only by an index,
 // because a change applies to a single value.
 func locate(doc []byte, path string) (pathEnd, error) {
+	path = withDot(path)
+	if p, ok := locateName(doc, path); ok {
+		return p, nil
+	}
+	return locatePath(doc, path)
+}
+
+// locateName is a shortcut for locatePath, which reads doc up to three times. It needs one pass, but
+// returns false unless the path is a single name without quotes, and doc is a valid object.
+func locateName(doc []byte, path string) (p pathEnd, ok bool) {
+	name := path[len("."):]
+	if name == "" || name[0] == '"' || strings.Contains(name, ".") {
+		return p, false
+	}
+
+	var found, last member
+	isObject := checkObject(doc, func(m member) {
+		last = m
+		if string(m.name(doc)) == name {
+			found = m
+		}
+	})
+	if !isObject {
+		return p, false
+	}
+
+	start := skip(doc, 0)
+	if found != (member{}) {
+		return pathEnd{span: span{found.value, found.end, start}, walked: path}, true
+	}
+	return pathEnd{span: span{start: start, end: bytes.LastIndexByte(doc, '}') + 1}, rest: path, last: last}, true
+}
+
+func locatePath(doc []byte, path string) (pathEnd, error) {
 	root, err := rootOf(doc)
 	if err != nil {
 		return pathEnd{}, err
 	}
 
-	path = withDot(path)
 	r := resolver{doc: doc}
 	if r.resolve(root, path) {
 		return pathEnd{span: r.found[0], walked: path}, nil
@@ -99,7 +135,7 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	names, err := namesToCreate(p.rest)
+	names, err := namesToCreate(make([]string, 0, 1), p.rest)
 	if err != nil {
 		return nil, err
 	}
@@ -132,15 +168,20 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 	}
 
 	// The document and the new value are valid JSON, so only their combined depth can be wrong.
+	// Each level takes some bytes, so a short document needs no check.
+	if len(doc) <= maxDepth {
+		return doc, nil
+	}
 	if _, err := rootOf(doc); err != nil {
 		return nil, fmt.Errorf("the value would be nested more than %d levels deep", maxDepth)
 	}
 	return doc, nil
 }
 
-// namesToCreate splits the part of a path that does not exist yet into names. It refuses the path
-// syntax of other languages, such as a[0], which would otherwise become part of a member's name.
-func namesToCreate(path string) (names []string, err error) {
+// namesToCreate splits the part of a path that does not exist yet, and appends it to names. It
+// refuses the path syntax of other languages, such as a[0], which would otherwise become part of a
+// member's name.
+func namesToCreate(names []string, path string) ([]string, error) {
 	for path != "" {
 		name, rest, isQuoted := cutQuotedName(path)
 		if !isQuoted {
@@ -177,14 +218,20 @@ func hasForeignQuoting(name, rest string) bool {
 	if strings.Contains(name, `["`) || strings.Contains(name, `['`) {
 		return true
 	}
+	if rest == "" {
+		return false
+	}
 	escapesDot := strings.HasSuffix(name, `\`)
 	opensQuote := strings.ContainsAny(name[:1], "\"'`") && strings.Count(name, name[:1]) == 1
 	opensBracket := strings.Count(name, "[") > strings.Count(name, "]")
-	return rest != "" && (escapesDot || opensQuote || opensBracket)
+	return escapesDot || opensQuote || opensBracket
 }
 
 // wrapInObjects wraps value in one object for each name.
 func wrapInObjects(names []string, value []byte) (text []byte) {
+	if len(names) == 0 {
+		return value
+	}
 	for _, name := range names {
 		text = append(append(append(text, '{'), Quote(name)...), ':')
 	}
@@ -193,17 +240,22 @@ func wrapInObjects(names []string, value []byte) (text []byte) {
 
 // appendMember adds a member to the end of the container at p, and lays it out like the member before it.
 func appendMember(doc []byte, p pathEnd, name string, value []byte) ([]byte, error) {
-	var last member
-	count := 0
-	eachMember(doc, p.start, func(m member) { last, count = m, count+1 })
+	// In an object, it matters only whether count is 0.
+	last, count := p.last, 1
+	if last == (member{}) {
+		count = 0
+		eachMember(doc, p.start, func(m member) { last, count = m, count+1 })
+	}
 	isArray := doc[p.start] == '['
 	if isArray && arrayIndex(name) != count {
 		return nil, p.errNoElement(name, count)
 	}
 
 	at := max(last.end, p.start+1)
-	leadIn := layoutOf(doc, last, isArray).appendLeadIn(nil, count, name)
-	return slices.Concat(doc[:at], leadIn, value, doc[at:]), nil
+	const typicalPunctuation = len(`, "": `)
+	result := make([]byte, 0, len(doc)+len(name)+len(value)+typicalPunctuation)
+	result = layoutOf(doc, last, isArray).appendLeadIn(append(result, doc[:at]...), count, name)
+	return append(append(result, value...), doc[at:]...), nil
 }
 
 // A layout is the white space and punctuation of an existing member, which a new member imitates.
@@ -217,7 +269,11 @@ func layoutOf(doc []byte, m member, isElement bool) layout {
 	if m == (member{}) {
 		return layout{colon: []byte(":"), isElement: isElement}
 	}
-	indentStart := len(bytes.TrimRight(doc[:m.start], " \t\r\n"))
+	// In valid JSON, the only bytes up to a space are white space.
+	indentStart := m.start
+	for doc[indentStart-1] <= ' ' {
+		indentStart--
+	}
 	return layout{doc[indentStart:m.start], doc[m.nameEnd:m.value], isElement}
 }
 
@@ -230,7 +286,7 @@ func (l layout) appendLeadIn(dst []byte, index int, name string) []byte {
 	if l.isElement {
 		return dst
 	}
-	return append(append(dst, Quote(name)...), l.colon...)
+	return append(appendQuoted(dst, name), l.colon...)
 }
 
 // Delete returns a copy of doc without a field. If the object has the name several times, all of them are removed.

@@ -35,6 +35,11 @@ func Parse(text []byte) Value {
 // JSON object, possibly after it has visited some members. It accepts the same objects as
 // encoding/json, and is several times as fast.
 func Members(text []byte, visit func(name, value []byte)) bool {
+	return checkObject(text, func(m member) { visit(text[m.start:m.nameEnd], text[m.value:m.end]) })
+}
+
+// checkObject is Members with the position of each member.
+func checkObject(text []byte, visit func(member)) bool {
 	r := reader{text: text}
 	i := after(text, skip(text, 0), '{')
 	if i < 0 {
@@ -54,7 +59,7 @@ func Members(text []byte, visit func(name, value []byte)) bool {
 		if valueEnd < 0 {
 			return false
 		}
-		visit(text[i:endOfName], text[valueStart:valueEnd])
+		visit(member{i, endOfName, valueStart, valueEnd})
 
 		i = skip(text, valueEnd)
 		if after(text, i, ',') < 0 {
@@ -88,15 +93,17 @@ func Compact(text []byte) []byte {
 }
 
 // Quote returns text, which is valid UTF-8, as a JSON string.
-func Quote(text string) []byte {
+func Quote(text string) []byte { return appendQuoted(make([]byte, 0, len(text)+len(`""`)), text) }
+
+func appendQuoted(dst []byte, text string) []byte {
 	if !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == '"' || r == '\\' }) {
-		return []byte(`"` + text + `"`)
+		return append(append(append(dst, '"'), text...), '"')
 	}
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false)
 	_ = encoder.Encode(text) // a string cannot fail
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
+	return append(dst, bytes.TrimSuffix(b.Bytes(), []byte("\n"))...)
 }
 
 // skip returns the offset of the first byte at or after i that is not white space.
