@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"unicode/utf8"
 
@@ -193,8 +192,8 @@ func editKeys(ctx context.Context, s *session.Session, keys []string, changes fi
 
 	if missing, ok := errors.AsType[*exit.MissingKeyError](err); ok && !exit.DiscardsTx(err) {
 		hint := "edit --set changes only existing records; set -F creates one"
-		if prefix, hasStar := strings.CutSuffix(missing.Key, "*"); hasStar && prefix != "" {
-			hint = fmt.Sprintf("for all keys with that prefix, use --prefix %s", quote.ForSh(prefix))
+		if strings.HasSuffix(missing.Key, "*") {
+			hint = "for all keys that match, use " + selectionForGlob(missing.Key)
 		}
 		// The next command of a script may count on the change.
 		return exit.Failure(&exit.Error{Err: err, Hint: notice.Hint(hint)})

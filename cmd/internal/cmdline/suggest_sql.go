@@ -26,7 +26,11 @@ var sqlStatement = sync.OnceValue(func() *regexp.Regexp {
 // change only the copy.
 func sqlHint(statement string) notice.Notice {
 	const noSQL = `kvsh has no SQL; "help queries" shows how to select keys and values`
-	if !strings.EqualFold(strings.Fields(statement)[0], "select") {
+	verb := strings.ToLower(strings.Fields(statement)[0])
+	if verb == "update" {
+		return notice.Hint("kvsh has no SQL; edit changes the fields of selected records, as in edit -w status=open --set owner=ada")
+	}
+	if verb != "select" {
 		return notice.Hint(noSQL)
 	}
 	export := notice.Run("export", "--key", "key", "--format", "sql").WithRedirect("| sqlite3 copy.db")
