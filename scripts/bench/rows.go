@@ -40,6 +40,8 @@ var extraRows = []namedRow{
 	{"get-serve", func(b *bench) error { return b.getBesideServer(1) }},
 	{"get-cold", (*bench).getCold},
 	{"undo", (*bench).undo},
+	{"edit-all", (*bench).editAll},
+	{"edit-tenth", (*bench).editTenth},
 	{"count-script", func(b *bench) error { return b.countAfter("a script of 48,000 sets", b.scripted) }},
 	{"count-restore", func(b *bench) error { return b.countAfter("`restore`", b.restored) }},
 	{"count-serve", (*bench).countBesideServer},
