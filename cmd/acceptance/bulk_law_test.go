@@ -26,6 +26,7 @@ func TestLawBulkCommandsBesideAWriter(t *testing.T) {
 	lines := []string{
 		"del -y -w status=done",
 		"del -y --prefix job:",
+		"edit -y -w status=done --set status=filed",
 		"mv --prefix job: old:",
 		"cp --prefix job: old:",
 		"import --key id --on-conflict replace open.csv",

@@ -236,9 +236,9 @@ func (g *generator) set() []string {
 	case 0:
 		return slices.Concat(words("set", "--secret"), g.lifetime(), words("--file", g.file("txt", g.token("hush")), g.key()))
 	case 1:
-		return g.either(words("set", "-F", "t", g.key(), g.token("val")), words("set", "--file", g.file("bin", "\xff\x00"+g.token("val")), g.key()))
+		return g.either(words("set", "-F", "t", "--", g.key(), g.token("val")), words("set", "--file", g.file("bin", "\xff\x00"+g.token("val")), g.key()))
 	case 2:
-		return slices.Concat(words("set", "--append"), g.maybe(40, "-F", pick(g, "l", "l", "t")), g.lifetime(), words(g.key(), g.value()))
+		return slices.Concat(words("set", "--append"), g.maybe(40, "-F", pick(g, "l", "l", "t")), g.lifetime(), words("--", g.key(), g.value()))
 	}
 	condition := g.maybe(20, g.either(words("--if-absent"), words("--if-exists"), words("--if-value", "5"), words("--old"))...)
 	return slices.Concat(words("set"), g.either(g.lifetime(), g.maybe(30, "--keep-ttl")), condition, words(g.key(), g.value()))
@@ -272,7 +272,16 @@ func (g *generator) edit() []string {
 	return g.either(
 		words("edit", g.key(), "--", "sed", "s/$/e/"),
 		words("edit", "--prefix", g.prefix(), "--", "sed", pick(g, "s/val/Val/", "s/u:1/v:1/; s/job:1/job:2/")),
+		slices.Concat(words("edit", g.key()), g.fieldChanges()),
+		slices.Concat(words("edit", "-y"), g.either(words("--prefix", g.prefix()), words("-w", "n>3")), g.fieldChanges()),
 	)
+}
+
+func (g *generator) fieldChanges() []string {
+	change := func() []string {
+		return g.either(words("--set", "t="+g.token("val")), words("--set", "u=5"), words("--unset", "t"), words("--remove", "l=5"))
+	}
+	return slices.Concat(change(), g.maybe(50, change()...))
 }
 
 // load returns a use of import.
