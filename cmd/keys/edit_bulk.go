@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -147,9 +148,11 @@ func (e *bulkEdit) execute(ctx context.Context) (result engine.LoadResult, w dbc
 	}
 	isInvolved := func(written, key string) bool { return written == family && isInRange(key) }
 
-	ctx, end := s.WithProgress(ctx, "edit")
-	defer end()
-	compute := func(tx engine.Tx) dbconn.Writes { return e.writes(ctx, tx.In(family), family) }
+
+	p := s.StartProgress("edit")
+	defer p.End()
+	ctx = p.Context(ctx)
+	compute := func(tx engine.Tx) dbconn.Writes { return e.writes(ctx, p.Scanning(tx.In(family)), family) }
 	err = s.DB.View(ctx, func(tx engine.Tx) (err error) {
 		if err := e.checkStore(s); err != nil {
 			return err
@@ -177,35 +180,30 @@ func (e *bulkEdit) writes(ctx context.Context, tx engine.Tx, family string) dbco
 	}
 }
 
-// An editedRecord is the result of fieldChanges.apply.
-type editedRecord struct {
-	changed []byte
-	err     error
-}
-
 // eachChange applies the changes to the selected records on all cores. It calls use, in order, with
-// each record that changes and is not spared. use must not keep old.
+// each record that changes and is not spared. use must not keep its arguments.
 func (e *bulkEdit) eachChange(ctx context.Context, tx engine.Tx, use func(old *engine.Entry, changed []byte) error) error {
-	work := func(entries []*engine.Entry, results []editedRecord) {
-		for i, old := range entries {
-			results[i].changed, results[i].err = e.changes.apply(old.Value)
-		}
+	edit := func(dst []byte, old *engine.Entry) []byte {
+		changed, _ := e.changes.apply(old.Value) // After an error, changed is empty.
+		return append(dst, changed...)
 	}
 
 	e.spared = 0
-	return query.Each(ctx, e.s, e.sel.StrictFilter(ctx, tx), e.keyRange, query.Job[editedRecord]{
-		NewWorker: func(context.Context) query.Worker[editedRecord] { return work },
-		Use: func(old *engine.Entry, r *editedRecord) error {
-			switch {
-			case r.changed == nil && r.err == nil:
-				return nil
-			case e.spares(old):
-				e.spared++
-				return nil
-			case r.err != nil:
-				return fmt.Errorf("key %s: %w", quote.Word(old.Key), r.err)
-			}
-			return use(old, r.changed)
-		},
+	job := query.EncodingJob(func() query.Encoder { return edit }, func(old *engine.Entry, changed []byte) (err error) {
+		// The workers leave out a record that is large or has an error.
+		if len(changed) == 0 {
+			changed, err = e.changes.apply(old.Value)
+		}
+		switch {
+		case err == nil && bytes.Equal(changed, old.Value):
+			return nil
+		case e.spares(old):
+			e.spared++
+			return nil
+		case err != nil:
+			return fmt.Errorf("key %s: %w", quote.Word(old.Key), err)
+		}
+		return use(old, changed)
 	})
+	return query.Each(ctx, e.s, e.sel.StrictFilter(ctx, tx), e.keyRange, job)
 }

@@ -92,8 +92,7 @@ func (changes fieldChanges) parseValues(isJSON bool) (err error) {
 	return nil
 }
 
-// apply returns a record with the changes, or nil if they leave it as it is. It may run on any
-// goroutine.
+// apply returns a record with the changes. It may run on any goroutine.
 func (changes fieldChanges) apply(record []byte) (changed []byte, err error) {
 	if err := secret.Refuse(record); err != nil {
 		return nil, err
@@ -109,9 +108,6 @@ func (changes fieldChanges) apply(record []byte) (changed []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-	}
-	if bytes.Equal(changed, record) {
-		return nil, nil
 	}
 	return changed, nil
 }
@@ -216,7 +212,7 @@ func editKey(s *session.Session, tx engine.Tx, key string, changes fieldChanges)
 		return false, err
 	}
 	changed, err := changes.apply(e.Value)
-	if err != nil || changed == nil {
+	if err != nil || bytes.Equal(changed, e.Value) {
 		return false, err
 	}
 	if err := changes.checkLosses(s, &e); err != nil {
