@@ -14,6 +14,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/table"
 )
 
 // A bulkEdit applies --set, --unset and --remove to a selection, in the three steps that bulk.go
@@ -148,6 +149,9 @@ func (e *bulkEdit) execute(ctx context.Context) (result engine.LoadResult, w dbc
 	}
 	isInvolved := func(written, key string) bool { return written == family && isInRange(key) }
 
+	if !e.keyRange.Reverse {
+		ctx = table.WithPresorted(ctx)
+	}
 
 	p := s.StartProgress("edit")
 	defer p.End()

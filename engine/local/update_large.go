@@ -1,13 +1,16 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
+	"runtime/debug"
 
 	"kvsh/engine"
 	"kvsh/engine/manifest"
 	"kvsh/engine/table"
+	"kvsh/engine/view"
 )
 
 // UpdateLarge commits any number of writes that depend on the state of the database, such as the
@@ -105,8 +108,11 @@ type largeUpdate struct {
 
 // prepare computes the writes from the state that core reads. They replace the writes of an earlier call.
 func (u *largeUpdate) prepare(ctx context.Context, core *txCore) (err error) {
-	u.discard()
-	u.load = loader{db: u.db, replaceCheck: engine.ReplaceCheckOf(ctx), rewrites: ctx.Value(rewriteKey{}) != nil}
+	if table.IsPresorted(ctx) {
+		return core.retryIfTableVanished(func() error { return u.preparePresorted(ctx, core) })
+	}
+
+	u.reset(ctx)
 	memory := u.db.opts.sizes.loadMemory / 2 // compute may have a sorter of its own
 	if err := u.load.openSorter(memory); err != nil {
 		return err
@@ -126,6 +132,57 @@ func (u *largeUpdate) prepare(ctx context.Context, core *txCore) (err error) {
 	}
 	u.tables, err = u.load.writeTables(ctx, core)
 	return err
+}
+
+// preparePresorted is prepare for writes that are in key order already. They need no sorter and no
+// temporary files, and the tables are written while compute is still running.
+func (u *largeUpdate) preparePresorted(ctx context.Context, core *txCore) (err error) {
+	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
+	u.reset(ctx)
+	j, now := join{core: core}, core.now.UnixMilli()
+	defer j.close()
+
+	var v table.Version
+	for w, err := range u.compute(&familyTx{txCore: core, ctx: ctx}) {
+		if err := cmp.Or(err, ctx.Err(), u.load.accept(w)); err != nil {
+			return err
+		}
+		v = table.VersionOf(w, v.Key[:0])
+		if u.tables != nil {
+			if err := u.load.writeIfChanged(&j, &v, now, u.tables.Add); err != nil {
+				return err
+			}
+			continue
+		}
+
+		// Keep the writes in memory for as long as they fit in a record.
+		u.items = append(u.items, view.CopyVersion(v))
+		v.Key = nil
+		if u.load.bytes <= u.db.opts.sizes.smallLoad {
+			continue
+		}
+		if err := u.db.create(ctx); err != nil {
+			return err
+		}
+		u.tables = u.db.newTableWriter(table.KindIngest)
+		for i := range u.items {
+			if err := u.load.writeIfChanged(&j, &u.items[i], now, u.tables.Add); err != nil {
+				return err
+			}
+		}
+		u.items = nil
+	}
+
+	if u.tables == nil {
+		return nil
+	}
+	return u.tables.Finish()
+}
+
+// reset discards the prepared writes, and begins to count afresh.
+func (u *largeUpdate) reset(ctx context.Context) {
+	u.discard()
+	u.load = loader{db: u.db, replaceCheck: engine.ReplaceCheckOf(ctx), rewrites: ctx.Value(rewriteKey{}) != nil}
 }
 
 // addTo adds the prepared writes to the transaction that commits them.
