@@ -31,7 +31,7 @@ func FuzzCutPath(f *testing.F) {
 	f.Add(`"=\`, "")
 	f.Add(`a."b`, `"`)
 	f.Fuzz(func(t *testing.T, name, value string) {
-		if path, rest, found := CutPath(name); found && path+"="+rest != name || !found && path != name {
+		if path, rest, found := CutPath(name); (found && path+"="+rest != name) || (!found && path != name) {
 			t.Errorf("CutPath(%q) = %q, %q, %v", name, path, rest, found)
 		}
 		if !utf8.ValidString(name) {
