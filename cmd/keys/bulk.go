@@ -5,7 +5,6 @@ import (
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -148,15 +147,4 @@ func noteSpared(s *session.Session, spared int64, done string) {
 	case spared > 1:
 		s.Alert(format.Plural(spared, "key") + " changed after the confirmation prompt and were not " + done)
 	}
-}
-
-// nothingSelected returns the answer for an empty selection. Its status ends a script of sh under
-// set -e, whose author needs to know why. But cron would mail a message after each quiet night, so
-// there is one only on a terminal, or in strict mode.
-func nothingSelected(s *session.Session, message string) error {
-	isStrictCommand := s.Settings.Strict && s.Origin == session.FromArgs
-	if s.ErrTerminal || isStrictCommand {
-		s.Note(message)
-	}
-	return exit.ErrNothingSelected
 }

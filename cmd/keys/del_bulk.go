@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -57,9 +58,20 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 		if mayBeEmpty {
 			return nil // The user only wants no such keys to be left.
 		}
-		return nothingSelected(s, "no keys selected; --ignore-missing makes that a success")
+		return nothingToDelete(s)
 	}
 	return s.Acknowledge(result.write)
+}
+
+// nothingToDelete returns the answer for an empty selection. Its status ends a script of sh under
+// set -e, whose author needs to know why. But cron would mail a message after each quiet night, so
+// there is one only on a terminal, or in strict mode.
+func nothingToDelete(s *session.Session) error {
+	isStrictCommand := s.Settings.Strict && s.Origin == session.FromArgs
+	if s.ErrTerminal || isStrictCommand {
+		s.Note("no keys selected; --ignore-missing makes that a success")
+	}
+	return exit.ErrNothingSelected
 }
 
 // planDeletion counts the selected keys. It also returns a preview of them, or nil if the session

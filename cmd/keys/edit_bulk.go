@@ -15,6 +15,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/table"
+	"kvsh/format"
 )
 
 // A bulkEdit applies --set, --unset and --remove to a selection, in the three steps that bulk.go
@@ -26,8 +27,8 @@ type bulkEdit struct {
 	spared  int64 // the number of records that the latest scan has spared
 }
 
-// editSelected asks for confirmation, changes the selected records, and prints how many have changed.
-// A dry run prints the changes instead.
+// editSelected asks for confirmation, changes the selected records, and says how many have
+// changed. A dry run prints the changes instead.
 func editSelected(ctx context.Context, s *session.Session, sel *query.Selector, changes fieldChanges) error {
 	if err := s.DB.CheckWritable(); err != nil {
 		return err
@@ -53,10 +54,8 @@ func editSelected(ctx context.Context, s *session.Session, sel *query.Selector, 
 
 	switch {
 	case e.count == 0:
-		if err := s.Number("changed", 0); err != nil {
-			return err
-		}
-		return nothingSelected(s, "no keys selected")
+		// As with SQL's UPDATE, that is a success: a job that works off a selection often finds it empty.
+		return reportChanged(s, 0)
 	case isDry:
 		return e.showDryRun(ctx)
 	}
@@ -70,10 +69,20 @@ func editSelected(ctx context.Context, s *session.Session, sel *query.Selector, 
 	}
 
 	noteSpared(s, e.spared, "edited")
-	if err := s.Number("changed", result.Changed); err != nil || result.Changed == 0 {
+	if err := reportChanged(s, result.Changed); err != nil || result.Changed == 0 {
 		return err
 	}
 	return s.Acknowledge(w)
+}
+
+// reportChanged says how many keys have changed. As in import, that is a result only for a program
+// that asks for records, so -q keeps a cron job silent.
+func reportChanged(s *session.Session, n int64) error {
+	if s.WritesRecords() {
+		return s.Number("changed", n)
+	}
+	s.Note(format.Plural(n, "key") + " changed")
+	return nil
 }
 
 // plan counts the selected keys, and adds their changes to the preview, which may be nil.

@@ -36,6 +36,7 @@
 //
 //   - progress.With and progress.Begin report progress.
 //   - engine.OnDoubtfulTime reports ambiguous times.
+//   - table.WithPresorted lets a large update skip the sort.
 //   - table.WithVisitor receives the versions that a verification reads.
 //   - store.WithAnswerLimit limits a speculative read.
 //   - query.WithBatchWeight sets the batch size of a scan in tests.
