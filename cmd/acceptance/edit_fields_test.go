@@ -49,7 +49,7 @@ func fillWithRecords(t *testing.T, r *rand.Rand, s *session.Session, n int, padd
 		lines = append(lines, slices.Concat([]string{"set"}, expiry, []string{fmt.Sprint("r:", i), record}))
 	}
 	if r.IntN(4) == 0 {
-		lines = append(lines, []string{"set", "r:9", oneOf(r, `{"g":1,"a":5,"db":"text"}`, "text", "7")})
+		lines = append(lines, []string{"set", "r:9", oneOf(r, `{"g":1,"a":true,"db":"text"}`, "text", "7")})
 	}
 	if err := runAll(t, s, append(lines, []string{"commit"})); err != nil {
 		t.Fatal(err)
@@ -154,5 +154,26 @@ func TestLargeEditKeepsAConcurrentWrite(t *testing.T) {
 	got, want := succeed(t, "a.kv", "get", "--default", "none", "job:1", "job:new"), `{"status":"done","owner":"ada"}`+"\n"+`{"owner":"ada"}`+"\n"
 	if got != want {
 		t.Errorf("edit leaves %q (the second writer has committed: %v), want %q", got, isChanged, want)
+	}
+}
+
+// The question about a limited selection outlasts the table that the keys were read from.
+func TestLimitedEditAfterCompaction(t *testing.T) {
+	t.Chdir(t.TempDir())
+	succeed(t, "t.kv", "mset", "a", "{}", "b", "{}", "c", "{}")
+	succeed(t, "t.kv", "compact")
+
+	s, _, _ := testSession(t)
+	s.Settings.DB = "t.kv"
+	s.AskUser = func(string) (string, error) {
+		succeed(t, "t.kv", "set", "z", "{}")
+		succeed(t, "t.kv", "compact")
+		return "y", nil
+	}
+	if err := runLine(t.Context(), s, strings.Fields("edit --limit 2 --set x=1")); err != nil {
+		t.Fatal(err)
+	}
+	if got := succeed(t, "t.kv", "list", "-w", "x=1"); got != "a\nb\n" {
+		t.Errorf("edit has changed %q, want a and b", got)
 	}
 }

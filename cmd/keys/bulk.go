@@ -2,6 +2,7 @@ package keys
 
 import (
 	"context"
+	"strings"
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
@@ -81,10 +82,11 @@ func (p *bulkPlan) pin(tx engine.Tx) error {
 		if err != nil {
 			return err
 		}
+		// The scan may only lend its keys.
+		last = strings.Clone(e.Key)
 		if first == "" {
-			first = e.Key
+			first = last
 		}
-		last = e.Key
 	}
 
 	// The scan may have run in reverse. To is exclusive, and a NUL byte makes the next possible
@@ -102,7 +104,7 @@ func (p *bulkPlan) pinStamps(tx engine.Tx) error {
 		if err != nil {
 			return err
 		}
-		p.pinnedStamps[e.Key] = e.Stamp
+		p.pinnedStamps[strings.Clone(e.Key)] = e.Stamp
 	}
 	return nil
 }

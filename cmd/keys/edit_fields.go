@@ -71,9 +71,18 @@ func parseFieldChange(action fieldAction, text string) (fieldChange, error) {
 		return fieldChange{}, exit.Usagef("expected FIELD=VALUE")
 	case !utf8.ValidString(path):
 		return fieldChange{}, exit.Usagef("the name is not valid UTF-8")
+	case action == unsetField && strings.Contains(path, ",") && !strings.Contains(path, `"`):
+		return fieldChange{}, exit.Usagef("expected one FIELD").WithHint("repeat --unset for each field; " + quotedName)
 	case hasValue && strings.TrimRight(path, operatorEndings) != path:
 		return fieldChange{}, exit.Usagef("the field would be named %q", path).
 			WithHint("write FIELD=VALUE with a plain = and no spaces; " + quotedName)
+	}
+
+	// A path in another language's syntax would only seem to be missing, and nothing would change.
+	if action != setField {
+		if err := field.CheckPath(path); err != nil {
+			return fieldChange{}, exit.Usagef("%v", err)
+		}
 	}
 	return fieldChange{action, fieldFlag(path), fieldValue{text: []byte(value)}}, nil
 }
@@ -115,7 +124,7 @@ func (changes fieldChanges) apply(record []byte) (changed []byte, err error) {
 func (c *fieldChange) apply(record []byte) (changed []byte, err error) {
 	switch c.action {
 	case setField:
-		return c.path.assign(engine.Entry{Value: record}, true, c.value)
+		return c.set(record)
 	case unsetField:
 		changed, err = field.Delete(record, string(c.path))
 	case removeElement:
@@ -125,6 +134,18 @@ func (c *fieldChange) apply(record []byte) (changed []byte, err error) {
 		return record, nil
 	}
 	return changed, c.path.refusal(err)
+}
+
+// set is set --field, except that a number stays a number, and a boolean a boolean. set asks for
+// --parse instead, but here that would also apply to the other values of the line.
+func (c *fieldChange) set(record []byte) ([]byte, error) {
+	return c.path.put(engine.Entry{Value: record}, true, func(current field.Value) ([]byte, error) {
+		isScalar := current.Kind == field.Number || current.Kind == field.Bool
+		if isScalar && field.Parse(c.value.text).Kind == current.Kind {
+			return field.Parse(c.value.text).Raw, nil
+		}
+		return c.path.replacement(current, c.value)
+	})
 }
 
 // equals reports whether --remove with this value removes an element. Without --parse, 5 removes
@@ -154,41 +175,36 @@ func (changes fieldChanges) checkLosses(s *session.Session, e *engine.Entry) err
 }
 
 // editFields applies the changes to the named keys or, if there are none, to the selection.
-func editFields(ctx context.Context, s *session.Session, keys []string, sel *query.Selector, changes fieldChanges) (err error) {
+func editFields(ctx context.Context, s *session.Session, keys []string, sel *query.Selector, changes fieldChanges) error {
 	if err := changes.parseValues(s.Settings.Parse); err != nil {
 		return err
 	}
 	if len(keys) > 0 {
-		err = editKeys(ctx, s, keys, changes)
-	} else {
-		err = editSelected(ctx, s, sel, changes)
+		return editKeys(ctx, s, keys, changes)
 	}
-
-	// Like set, let the prompt run the line again with --parse, unless that would affect other values.
-	if errors.Is(err, errSameType) && len(changes) == 1 {
-		return &exit.Error{Err: err, LacksFlag: "--parse"}
-	}
-	return err
+	return editSelected(ctx, s, sel, changes)
 }
 
 // editKeys applies the changes to each of the keys, in one transaction.
 func editKeys(ctx context.Context, s *session.Session, keys []string, changes fieldChanges) error {
-	var hasChanged bool
+	var changed int64
 	w, err := s.DB.Update(ctx, func(tx engine.Tx) error {
-		hasChanged = false
+		changed = 0
 		for _, key := range prefetch.All(tx, keys) {
 			isWritten, err := editKey(s, tx, key, changes)
 			if err != nil {
 				return exit.WithCommandAndKey("edit", key, err)
 			}
-			hasChanged = hasChanged || isWritten
+			if isWritten {
+				changed++
+			}
 		}
 		return nil
 	})
 
 	if missing, ok := errors.AsType[*exit.MissingKeyError](err); ok && !exit.DiscardsTx(err) {
 		hint := "edit --set changes only existing records; set -F creates one"
-		if strings.HasSuffix(missing.Key, "*") {
+		if prefix, hasStar := strings.CutSuffix(missing.Key, "*"); hasStar && !strings.ContainsAny(prefix, "*?[") {
 			hint = "for all keys that match, use " + selectionForGlob(missing.Key)
 		}
 		// The next command of a script may count on the change.
@@ -198,7 +214,12 @@ func editKeys(ctx context.Context, s *session.Session, keys []string, changes fi
 		return err
 	}
 
-	if !hasChanged && !w.Dry {
+	if s.WritesRecords() {
+		if err := s.Number("changed", changed); err != nil {
+			return err
+		}
+	}
+	if changed == 0 && !w.Dry {
 		// The current revision is not the work of this command, so do not print it.
 		s.Tell(notice.Tip("unchanged"))
 		return nil

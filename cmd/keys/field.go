@@ -94,7 +94,7 @@ func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) 
 	if err != nil {
 		return nil, cmp.Or(secret.Refuse(old.Value), err)
 	}
-	return f.assign(old, exists, value)
+	return f.put(old, exists, func(current field.Value) ([]byte, error) { return f.replacement(current, value) })
 }
 
 // A fieldValue is a value that the user has given for a field.
@@ -118,15 +118,13 @@ func parseFieldValue(text []byte, isJSON bool) (fieldValue, error) {
 	return fieldValue{text: text, isJSON: true, json: v.Raw}, nil
 }
 
-// assign is set for a value that has been parsed. f must not be empty.
-func (f fieldFlag) assign(old engine.Entry, exists bool, value fieldValue) ([]byte, error) {
-	return f.put(old, exists, func(current field.Value) ([]byte, error) {
-		takesString := current.Kind == field.Missing || current.Kind == field.Null || current.Kind == field.String
-		if !value.isJSON && !takesString {
-			return nil, f.wouldBecomeString(current.Kind, value.text)
-		}
-		return value.json, nil
-	})
+// replacement returns the JSON that value stores in place of the field's current value.
+func (f fieldFlag) replacement(current field.Value, value fieldValue) ([]byte, error) {
+	takesString := current.Kind == field.Missing || current.Kind == field.Null || current.Kind == field.String
+	if !value.isJSON && !takesString {
+		return nil, f.wouldBecomeString(current.Kind, value.text)
+	}
+	return value.json, nil
 }
 
 // errSameType is wrapped by the error of wouldBecomeString if the text would be right as JSON: it

@@ -178,6 +178,12 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 	return doc, nil
 }
 
+// CheckPath returns the error of Put for a path with an empty name, or in another language's syntax.
+func CheckPath(path string) error {
+	_, err := namesToCreate(nil, withDot(path))
+	return err
+}
+
 // namesToCreate splits the part of a path that does not exist yet, and appends it to names. It
 // refuses the path syntax of other languages, such as a[0], which would otherwise become part of a
 // member's name.

@@ -67,7 +67,8 @@ func Each[T any](ctx context.Context, s *session.Session, tx engine.Tx, r engine
 
 	// The wrappers that Filter adds would filter on one core, so the pipeline takes over their work and scans the transaction
 	// inside. Filter adds only one of the two. The limit counts entries that pass, so it moves to the pipeline as well.
-	// A filter that may refuse stays in place if there is a limit, because its Scan may have to read past that limit.
+	// A filter that may refuse stays in place if there is a limit, because its Scan may have to read
+	// past that limit.
 	filtered, isFiltered := tx.(*filteredTx)
 	mayRefuse := isFiltered && filtered.mayRefuse
 	if isFiltered && (!mayRefuse || r.Limit == 0) {
