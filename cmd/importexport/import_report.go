@@ -74,6 +74,10 @@ func (f *loadedFile) reportReading(s *session.Session, o *importOptions) {
 		s.Note(additions)
 	}
 
+	if showsNotes && f.isMergedSheet && f.hasChanges() && !f.written.Dry {
+		s.Note("export a new sheet for further edits, because this one still counts from its old export")
+	}
+
 	s.Tell(f.input.Notices(f.result)...)
 }
 

@@ -16,7 +16,7 @@ import (
 
 // This file has what the command adds to the merge of an edited sheet, which package importer does.
 
-// resolvePrefer validates --prefer. Call it after resolveConflictRule.
+// resolvePrefer validates --prefer, which implies a merge. Call it before resolveConflictRule.
 func (o *importOptions) resolvePrefer(c *cobra.Command) error {
 	if !c.Flags().Changed("prefer") {
 		return nil
@@ -25,10 +25,31 @@ func (o *importOptions) resolvePrefer(c *cobra.Command) error {
 	if o.Prefer != importer.SheetSide && o.Prefer != importer.DatabaseSide {
 		return exit.Usagef("--prefer: unknown side %s", quote.Word(o.prefer)).WithHint("the sides are sheet and database")
 	}
-	if !o.IsMerged {
-		return exit.Usagef("--prefer needs --on-conflict merge")
+	if c.Flags().Changed("on-conflict") && o.onConflict != "merge" {
+		return exit.Usagef("--prefer cannot be used with --on-conflict %s", o.onConflict)
 	}
+	o.onConflict = "merge"
 	return nil
+}
+
+// mergeOwnSheet turns the import into a merge if its input is a sheet that was exported from this
+// database, unless a flag asks for something else. Replacing the records would revert every change
+// since the export.
+func (l *fileLoader) mergeOwnSheet() error {
+	mayBecomeMerge := !l.o.IsMerged && !l.c.Flags().Changed("on-conflict") && l.o.checkMerge() == nil
+	if !mayBecomeMerge {
+		return nil
+	}
+	base, isSheet := l.records.FirstSheetBase()
+	if !isSheet {
+		return nil
+	}
+
+	db, err := l.describeDatabase()
+	if err == nil && (base.IsFrom(db.ID) || db.IsSynced) {
+		l.o.IsMerged, l.records.IsMerged = true, true
+	}
+	return err
 }
 
 // describeDatabase implements importer.Options.Database.

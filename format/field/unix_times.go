@@ -15,7 +15,7 @@ import (
 // instantQualifiers, as in created_on or time_ms.
 var (
 	instantWords = []string{
-		"at", "t", "ts", "time", "timestamp", "date", "datetime", "epoch", "unix", "unixtime", "when",
+		"at", "t", "ts", "dt", "time", "timestamp", "date", "datetime", "epoch", "unix", "unixtime", "when",
 		"mtime", "ctime", "atime", "created", "updated", "modified", "published", "started", "finished",
 		"seen", "due", "deadline", "expires", "expiry", "expiration", "exp", "iat", "stamp",
 		"added", "changed", "closed", "logged", "measured", "opened", "posted", "since", "until",

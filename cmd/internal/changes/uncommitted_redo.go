@@ -113,6 +113,10 @@ func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedT
 	if overwrites > 0 {
 		s.Note(fmt.Sprintf("%s would overwrite a later change; search the script for %q", format.HumanPlural(overwrites, "line"), overwriteMark))
 	}
+	if _, place := session.SplitMessage(all[0].Message); place != "" {
+		// Replaying the lines and then resuming their script would run them twice.
+		s.Note("these writes begin at " + place + "; if you resume that script, do not run them too")
+	}
 	s.Tell(notice.Note("review the commands, then run the file, for example", apply))
 	remnant := all[0].remnant
 	if remnant.Kind != repair.TornTail {

@@ -5,6 +5,9 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/engine"
@@ -160,11 +163,14 @@ func (s *sheetMerge) rowOf(key, baseText []byte) sheetRow {
 		return sheetRow{key: key, origin: rowDamaged}
 	case isIntact:
 		return sheetRow{key: key, origin: rowCopied}
-	case len(baseText) == 0:
+	case !bytes.ContainsFunc(baseText, isLetterOrDigit):
+		// People may fill the cell of a new row with a dash.
 		return sheetRow{key: key, origin: rowAdded}
 	}
 	return sheetRow{key: key, origin: rowDamaged}
 }
+
+func isLetterOrDigit(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
 // isUnedited reports whether nobody has changed a cell in the sheet.
 func (r *sheetRow) isUnedited(c sheetCell) bool {
@@ -187,7 +193,7 @@ type sheetCell struct {
 
 // isSame reports whether the cell stands for the value that is stored, as FALSE does for false.
 func (c sheetCell) isSame() bool {
-	if isUnchanged(c.inSheet, c.stored) {
+	if isUnchanged(c.inSheet, c.stored) || isLossyCopy(cellText(c.inSheet), cellText(c.stored)) {
 		return true
 	}
 	if c.stored.Kind != field.Bool && c.stored.Kind != field.Number {
@@ -195,6 +201,22 @@ func (c sheetCell) isSame() bool {
 	}
 	converted, fits := convert(c.inSheet, c.stored.Kind)
 	return fits && bytes.Equal(converted, c.stored.Raw)
+}
+
+// isLossyCopy reports whether a cell is a text with question marks in place of some characters
+// outside ASCII. A spreadsheet writes them for the characters that the file's encoding lacks.
+func isLossyCopy(cell, text []byte) bool {
+	if !bytes.ContainsRune(cell, '?') {
+		return false
+	}
+	isSameOrLost := func(inCell, r rune) bool { return inCell == r || (inCell == '?' && r >= utf8.RuneSelf) }
+	if slices.EqualFunc(bytes.Runes(cell), bytes.Runes(text), isSameOrLost) {
+		return true
+	}
+
+	// Excel writes two for a character that takes two units of UTF-16, such as an emoji.
+	inUTF16 := func(b []byte) []uint16 { return utf16.Encode(bytes.Runes(b)) }
+	return slices.EqualFunc(inUTF16(cell), inUTF16(text), func(a, b uint16) bool { return isSameOrLost(rune(a), rune(b)) })
 }
 
 // A rowAction says what a merge does with a row of a sheet.
