@@ -10,6 +10,8 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/format/files"
 
 	"github.com/spf13/cobra"
 )
@@ -50,6 +52,21 @@ func (l *fileLoader) mergeOwnSheet() error {
 		l.o.IsMerged, l.records.IsMerged = true, true
 	}
 	return err
+}
+
+// checkMergeWasMeant refuses a sheet without edits that only mergeOwnSheet has kept from restoring
+// its records, because that may be why the user imports it. Such a merge has written nothing.
+func (l *fileLoader) checkMergeWasMeant() error {
+	isImplied := l.o.IsMerged && l.o.onConflict != "merge"
+	if !isImplied || l.hasChanges() || l.result.Kept == 0 {
+		return nil
+	}
+	ways := &files.InputError{Name: l.o.Name, Suggestions: []files.Suggestion{
+		{Text: "to keep the newer changes", Flags: []string{"--on-conflict", "merge"}},
+		{Text: "to replace the records with the rows", Flags: []string{"--on-conflict", "replace"}},
+	}}
+	text := "the sheet has no new edits, but the database has changed or deleted " + format.Plural(l.result.Kept, "record") + " since the export"
+	return &exit.Error{Code: exit.Refused, Msg: text, Err: ways}
 }
 
 // describeDatabase implements importer.Options.Database.

@@ -54,7 +54,7 @@ func editSelected(ctx context.Context, s *session.Session, sel *query.Selector, 
 
 	switch {
 	case e.count == 0:
-		// As with SQL's UPDATE, that is a success: a job that works off a selection often finds it empty.
+		// As with SQL's UPDATE, that is a success, because a job often has nothing to do.
 		return reportChanged(s, 0)
 	case isDry:
 		return e.showDryRun(ctx)
