@@ -18,6 +18,11 @@ var fieldMutants = []mutant{
 		tests: "^TestEditAsksAsDelDoes$",
 	},
 	{
+		name: "edit --set: a limit keeps a borrowed key", promise: "only confirmed keys are changed", file: "cmd/keys/bulk.go",
+		old: "last = strings.Clone(e.Key)", new: "last = e.Key",
+		tests: "^TestLimitedEditAfterCompaction$",
+	},
+	{
 		name: "edit --set: a selection keeps its TTLs", promise: "a field changes alone", file: "cmd/keys/edit_bulk.go",
 		old: "Value: changed, Expires: old.Expires}, nil)", new: "Value: changed}, nil)",
 		tests: "^TestLawEditSetEqualsSetField$",
