@@ -74,8 +74,8 @@ func (f *loadedFile) reportReading(s *session.Session, o *importOptions) {
 		s.Note(additions)
 	}
 
-	if showsNotes && f.isMergedSheet && f.hasChanges() && !f.written.Dry {
-		s.Note("export a new sheet for further edits, because this one still counts from its old export")
+	if showsNotes && f.hasStoredSheetEdits() {
+		s.Note("export a new sheet for further edits, because this one does not know of the merge")
 	}
 
 	s.Tell(f.input.Notices(f.result)...)

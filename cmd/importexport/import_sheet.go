@@ -16,7 +16,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// This file has what the command adds to the merge of an edited sheet, which package importer does.
+// Package importer merges an edited sheet. This file decides when an import is such a merge, and
+// reports its conflicts.
 
 // resolvePrefer validates --prefer, which implies a merge. Call it before resolveConflictRule.
 func (o *importOptions) resolvePrefer(c *cobra.Command) error {
@@ -54,8 +55,8 @@ func (l *fileLoader) mergeOwnSheet() error {
 	return err
 }
 
-// checkMergeWasMeant refuses a sheet without edits that only mergeOwnSheet has kept from restoring
-// its records, because that may be why the user imports it. Such a merge has written nothing.
+// checkMergeWasMeant fails a merge that mergeOwnSheet has chosen, if it has written nothing although
+// some rows differ from their records. The user may have meant to restore those records.
 func (l *fileLoader) checkMergeWasMeant() error {
 	isImplied := l.o.IsMerged && l.o.onConflict != "merge"
 	if !isImplied || l.hasChanges() || l.result.Kept == 0 {
@@ -67,6 +68,13 @@ func (l *fileLoader) checkMergeWasMeant() error {
 	}}
 	text := "the sheet has no new edits, but the database has changed or deleted " + format.Plural(l.result.Kept, "record") + " since the export"
 	return &exit.Error{Code: exit.Refused, Msg: text, Err: ways}
+}
+
+// hasStoredSheetEdits reports whether the import has merged a sheet with bases, and has changed keys.
+func (f *loadedFile) hasStoredSheetEdits() bool {
+	_, hasBases := f.records.SheetBase()
+	isMergedSheet := hasBases && f.records.IsMerged
+	return isMergedSheet && f.hasChanges() && !f.written.Dry
 }
 
 // describeDatabase implements importer.Options.Database.

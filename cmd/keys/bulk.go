@@ -122,8 +122,8 @@ func (p *bulkPlan) confirm(ctx context.Context, s *session.Session, preview *ses
 	return s.Confirm(question)
 }
 
-// checkStore returns engine.ErrReplaced if the open database is not the one that the user was asked
-// about. Call it inside DB.View or DB.Update, which reopen a database that was replaced.
+// checkStore returns engine.ErrReplaced if the database has been replaced since the user was asked.
+// Call it inside DB.View or DB.Update, which reopen a database that was replaced.
 func (p *bulkPlan) checkStore(s *session.Session) error {
 	if p.isPinned && s.DB.Reader() != p.pinnedStore {
 		return engine.ErrReplaced

@@ -114,15 +114,11 @@ func (e *bulkEdit) plan(ctx context.Context, preview *session.Preview) error {
 	})
 }
 
-func (e *bulkEdit) countSelected(ctx context.Context, selected engine.Tx) (n int64, err error) {
+func (e *bulkEdit) countSelected(ctx context.Context, selected engine.Tx) (int64, error) {
 	if e.sel.Where == nil {
 		return selected.Count(e.keyRange)
 	}
-	err = query.Each(ctx, e.s, selected, e.keyRange, query.EntryJob(func(*engine.Entry) error {
-		n++
-		return nil
-	}))
-	return n, err
+	return query.CountFiltered(ctx, e.s, selected, e.keyRange)
 }
 
 func (e *bulkEdit) showDryRun(ctx context.Context) error {

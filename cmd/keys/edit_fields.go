@@ -136,13 +136,15 @@ func (c *fieldChange) apply(record []byte) (changed []byte, err error) {
 	return changed, c.path.refusal(err)
 }
 
-// set is set --field, except that a number stays a number, and a boolean a boolean. set asks for
-// --parse instead, but here that would also apply to the other values of the line.
+// set applies --set. It works like set --field, except that a number or a boolean keeps its type.
+// Asking for --parse would not help here, because that applies to every value on the line.
 func (c *fieldChange) set(record []byte) ([]byte, error) {
 	return c.path.put(engine.Entry{Value: record}, true, func(current field.Value) ([]byte, error) {
 		isScalar := current.Kind == field.Number || current.Kind == field.Bool
-		if isScalar && field.Parse(c.value.text).Kind == current.Kind {
-			return field.Parse(c.value.text).Raw, nil
+		if isScalar {
+			if parsed := field.Parse(c.value.text); parsed.Kind == current.Kind {
+				return parsed.Raw, nil
+			}
 		}
 		return c.path.replacement(current, c.value)
 	})
@@ -159,8 +161,8 @@ func (v *fieldValue) equals(element field.Value) bool {
 	return asJSON.Kind != field.Text && field.Same(element.Raw, asJSON.Raw)
 }
 
-// checkLosses makes strict mode refuse what it refuses of set --field, such as an empty VALUE that
-// replaces another value.
+// checkLosses applies the strict checks of set --field. For example, strict mode refuses an empty
+// VALUE that replaces another value.
 func (changes fieldChanges) checkLosses(s *session.Session, e *engine.Entry) error {
 	if !s.Settings.Strict || s.Settings.InScript {
 		return nil

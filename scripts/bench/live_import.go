@@ -8,8 +8,8 @@ import (
 	"math/rand/v2"
 )
 
-// liveImport commits each record of a pipe by itself. It measures user CPU time, because the time
-// that passes is mostly that of an fsync for each record.
+// liveImport commits each record of a pipe by itself. It measures user CPU time, because most
+// of the elapsed time goes into the fsync of each record.
 func (b *bench) liveImport() error {
 	const script = "a script with a commit for each line"
 	n := b.values / 10

@@ -172,7 +172,7 @@ func (s *sheetMerge) rowOf(key, baseText []byte) sheetRow {
 
 func isLetterOrDigit(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
-// isUnedited reports whether nobody has changed a cell in the sheet.
+// isUnedited reports whether a cell is known to be as it was exported.
 func (r *sheetRow) isUnedited(c sheetCell) bool {
 	knowsCells := r.origin != rowCopied && r.origin != rowDamaged
 	return knowsCells && r.base.Has(c.column, cellText(c.inSheet))
@@ -237,16 +237,20 @@ func (m *merger) reduceRow(key, value, stored []byte, exists bool) (edits []byte
 		return record, m.actionWithoutRecord(&row, record)
 	}
 
+	// members has the cells to store as members of a JSON object, each after a comma.
+	var members []byte
 	action = sameRow
-	edits = []byte{'{'}
 	for c := range m.cellsOf(record, stored) {
+		isKeyPart := slices.Contains(m.keyFields, c.column)
+		if isKeyPart || c.isSame() || m.table.isFlattened(c.column, c.inSheet, c.stored) {
+			continue
+		}
 		switch {
-		case c.isSame(), m.table.isFlattened(c.column, c.inSheet, c.stored), slices.Contains(m.keyFields, c.column):
 		case row.isUnedited(c):
 			action = keptRow
 		case row.mayOverwrite(c), m.sheet.prefer == SheetSide:
-			edits = append(format.AppendJSON(edits, []byte(c.column)), ':')
-			edits = append(append(edits, c.inSheet.Raw...), ',')
+			members = format.AppendJSON(append(members, ','), []byte(c.column))
+			members = append(append(members, ':'), c.inSheet.Raw...)
 		default:
 			m.sheet.conflicts.addCell(&row, c, exists)
 			action = keptRow
@@ -254,13 +258,12 @@ func (m *merger) reduceRow(key, value, stored []byte, exists bool) (edits []byte
 	}
 
 	switch {
-	case len(edits) == len("{"):
+	case len(members) == 0:
 		return nil, action
 	case !m.isTable:
 		return record, mergeRow
 	}
-	edits[len(edits)-1] = '}'
-	return edits, mergeRow
+	return slices.Concat([]byte("{"), members[len(","):], []byte("}")), mergeRow
 }
 
 // actionWithoutRecord decides on a row whose key does not exist.

@@ -100,8 +100,13 @@ func (sel *Selector) Count(ctx context.Context, s *session.Session, tx engine.Tx
 	if sel.Where == nil {
 		return sel.onlyOld(tx).Count(r)
 	}
+	return CountFiltered(ctx, s, sel.Filter(ctx, tx), r)
+}
+
+// CountFiltered counts the entries of a range on all cores. tx comes from Filter or StrictFilter.
+func CountFiltered(ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range) (n int64, err error) {
 	r.Borrow = true
-	err = Each(ctx, s, sel.Filter(ctx, tx), r, EntryJob(func(*engine.Entry) error {
+	err = Each(ctx, s, tx, r, EntryJob(func(*engine.Entry) error {
 		n++
 		return nil
 	}))
