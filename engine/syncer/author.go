@@ -159,7 +159,7 @@ func (s *storeEnd) mayBeInConflict(write *item, request *readRequest) bool {
 	if !request.mayConflict {
 		return false
 	}
-	if s.asksForLoser(request) {
+	if request.isLoser {
 		return true
 	}
 

@@ -19,8 +19,6 @@
 //   - The history of a store is its log, which lists the commits, and the old values that they have
 //     replaced. Both are trimmed, and the old values of a commit may go before its log record.
 //   - A replica is a read-only follower that the command send maintains. It cannot be synced.
-//   - "An older release" and "an old client" mean 0.2.0 or earlier, which knew neither version
-//     vectors nor the protocol extensions. Any other release is named by its number.
 //   - A loser is a write that a greater version has beaten. A write is destroyed if it has vanished
 //     from a store without a tombstone, usually through damage.
 //   - A repair rebuilds a damaged store from what is still readable, and may fill the gaps from a
@@ -72,8 +70,6 @@
 // next round:
 //
 //   - a key that loses a conflict;
-//   - a key for which the other end offers the same outdated write twice, as clients before 1.3 do
-//     until they get a newer one;
 //   - a key whose TTL was renewed, if its old TTL has run out or will within a minute;
 //   - a key whose old value the command forget has erased.
 //

@@ -3,24 +3,52 @@ package syncer
 import "context"
 
 // A loopback is a transport that answers each frame at once from an end in this process.
-type loopback struct {
-	end      end
-	features features
-}
+type loopback struct{ end end }
 
-func (l loopback) roundTrip(ctx context.Context, _ op, frame []byte, _ bool) ([]byte, error) {
+func (l loopback) roundTrip(ctx context.Context, _ op, frame []byte) ([]byte, error) {
 	c, ok := decodeCall(frame)
 	if !ok {
 		return nil, errNotACall
 	}
-	results, err := dispatch(ctx, l.end, l.features, c)
-	return encodeAnswer(results, err, l.features.extended), nil
+	return encodeAnswer(dispatch(ctx, l.end, c)), nil
 }
 
-// overWire returns an end that passes every call to e through the wire encoding. Without extended,
-// it encodes as an older release does, without version vectors.
-func overWire(e end, extended bool) end {
-	return &remoteEnd{transport: loopback{end: e, features: features{extended: extended}}, extended: extended}
+// overWire returns an end that passes every call to e through the wire encoding.
+func overWire(e end) end { return &remoteEnd{transport: loopback{e}} }
+
+// A vectorlessEnd removes the version vectors from the metadata that it sends and receives. The
+// stores at both ends then hold each other's writes as 0.2.0 has stored them.
+type vectorlessEnd struct{ end }
+
+func (e vectorlessEnd) beginRound(ctx context.Context, since status) (roundStart, error) {
+	start, err := e.end.beginRound(ctx, since)
+	for i := range start.entries {
+		start.entries[i].vector = ""
+	}
+	return start, err
+}
+
+func (e vectorlessEnd) list(ctx context.Context, ids idRange) (metadataPage, error) {
+	page, err := e.end.list(ctx, ids)
+	for i := range page.entries {
+		page.entries[i].vector = ""
+	}
+	return page, err
+}
+
+func (e vectorlessEnd) read(ctx context.Context, requests []readRequest) ([]item, error) {
+	items, err := e.end.read(ctx, requests)
+	return convertAll(items, withoutVector), err
+}
+
+func (e vectorlessEnd) put(ctx context.Context, items []item) (putResult, error) {
+	return e.end.put(ctx, convertAll(items, withoutVector))
+}
+
+func withoutVector(x *item) item {
+	stripped := *x
+	stripped.vector = ""
+	return stripped
 }
 
 // A hookedEnd runs each call of a round inside a hook, which may act before or after the call, or fail instead.

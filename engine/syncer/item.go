@@ -109,7 +109,7 @@ const metadataHeaderSize = 17
 //	0       8     stamp
 //	8       8     tieBreaker
 //	16      1     1 for a tombstone, otherwise 0
-//	17      -     if the id is a hash: family, NUL, key. Otherwise a packedVector, which older releases skip
+//	17      -     if the id is a hash: family, NUL, key. Otherwise a packedVector, which 0.2.0 did not store
 //	-       -     trailer of uvarints: rev (0 for the revision of the entry itself), expires, priorStamp, destroyedStamp.
 //	              Trailing zeros are left out
 //	-1      1     size of the trailer in bytes

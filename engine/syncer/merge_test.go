@@ -1,7 +1,6 @@
 package syncer
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -14,27 +13,24 @@ func TestPutOfLargeItem(t *testing.T) {
 	incoming.version = version{engine.Stamp(0).Next(time.Now().Add(time.Hour)), 1}
 
 	for _, test := range []struct {
-		refusals             int
-		forOldClient         bool
-		wantSkipped, wantErr bool
-		wantConflicts        []string
+		refusals      int
+		wantSkipped   bool
+		wantConflicts []string
 	}{
 		{refusals: 0, wantConflicts: []string{"k: old by ada, lost to bob"}},
 		{refusals: 1, wantConflicts: []string{"k:  by ada, lost to bob"}},
 		{refusals: 2, wantSkipped: true},
-		{refusals: 2, forOldClient: true, wantErr: true},
 	} {
 		db := authoredStores(t, "ada")[0]
 		setValue(t, db, "k", "old")
-		s := &storeEnd{Store: &refusingStore{db, engine.ErrTooLarge, test.refusals}, forOldClient: test.forOldClient}
+		s := &storeEnd{Store: &refusingStore{db, engine.ErrTooLarge, test.refusals}}
 
 		result, err := s.put(t.Context(), []item{incoming})
-		isTooLarge := errors.As(err, new(*TooLargeError))
-		if err != nil && !isTooLarge {
+		if err != nil {
 			t.Fatal(err)
 		}
 		isSkipped := len(result.outcomes) == 1 && result.outcomes[0].tooLarge
-		if isSkipped != test.wantSkipped || isTooLarge != test.wantErr {
+		if isSkipped != test.wantSkipped {
 			t.Errorf("%+v: put() = %+v, %v", test, result, err)
 		}
 		wantConflicts(t, db, test.wantConflicts...)

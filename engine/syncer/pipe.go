@@ -56,19 +56,23 @@ type pipe struct {
 	writing sync.Mutex // held while a frame is written to out
 }
 
-// maxBanner is how many bytes a login script may print before the responder's magic line.
+// ErrOtherProtocol is returned by SyncPipe and Serve if the other side speaks another version of
+// the protocol. They refuse it before the first call, so that no store is changed.
+var ErrOtherProtocol = engine.Errorf(engine.ErrUnsupported, "the two ends use different sync protocols: upgrade kvsh at both ends")
+
+// maxBanner is how many bytes a login script may print before the responder's greeting.
 const maxBanner = 64 << 10
 
-// openPipe exchanges the magic line, with which both sides begin. It skips up to maxSkipped bytes
-// before the other side's line, and returns them.
+// openPipe exchanges the greetings, with which both sides begin. It skips up to maxSkipped bytes
+// before the other side's greeting, and returns them.
 func openPipe(in io.Reader, out io.Writer, maxSkipped int) (p *pipe, skipped string, err error) {
 	// If the write fails, read on, because the other side's output may say why.
-	_, writeErr := io.WriteString(out, magic)
+	_, writeErr := io.WriteString(out, greeting)
 
 	p = &pipe{in: bufio.NewReaderSize(in, 1<<16), out: out}
 	var got []byte
-	for !bytes.HasSuffix(got, []byte(magic)) {
-		if len(got) >= maxSkipped+len(magic) {
+	for !endsWithGreeting(got) {
+		if len(got) >= maxSkipped+len(greeting) {
 			return nil, "", noAnswer(got)
 		}
 		c, err := p.in.ReadByte()
@@ -78,10 +82,21 @@ func openPipe(in io.Reader, out io.Writer, maxSkipped int) (p *pipe, skipped str
 		got = append(got, c)
 	}
 
+	banner, isSameVersion := bytes.CutSuffix(got, []byte(greeting))
+	if !isSameVersion {
+		return nil, "", ErrOtherProtocol
+	}
 	if writeErr != nil {
 		return nil, "", &NoAnswerError{}
 	}
-	return p, string(got[:len(got)-len(magic)]), nil
+	return p, string(banner), nil
+}
+
+// endsWithGreeting reports whether b ends with the greeting of any version of the protocol.
+func endsWithGreeting(b []byte) bool {
+	line, isComplete := bytes.CutSuffix(b, []byte("\n"))
+	withoutVersion := bytes.TrimRight(line, "0123456789")
+	return isComplete && bytes.HasSuffix(withoutVersion, []byte(greetingPrefix))
 }
 
 // write sends a frame with a single Write, because each Write may become a packet.
@@ -127,14 +142,8 @@ type pipeTransport struct {
 
 // roundTrip sends the frame of a call and returns the frame of its answer. After an error, the
 // connection is closed.
-func (t *pipeTransport) roundTrip(ctx context.Context, o op, frame []byte, hasHeartbeats bool) ([]byte, error) {
-	// A long silence is normal only for a responder without heartbeats, and even such a responder
-	// answers opWait and opID promptly.
-	if hasHeartbeats || o == opWait || o == opID {
-		t.watchdog.start(silenceLimit)
-	} else {
-		t.watchdog.start(oldResponderLimit)
-	}
+func (t *pipeTransport) roundTrip(ctx context.Context, o op, frame []byte) ([]byte, error) {
+	t.watchdog.start(silenceLimit)
 	defer t.watchdog.stop()
 
 	if err := t.pipe.write(frame); err != nil {
@@ -142,7 +151,7 @@ func (t *pipeTransport) roundTrip(ctx context.Context, o op, frame []byte, hasHe
 	}
 	if o == opWait {
 		// If ctx ends, opStop makes the responder answer at once, and the connection stays usable.
-		unregister := context.AfterFunc(ctx, func() { _ = t.pipe.write(encodeCall(call{op: opStop}, false)) })
+		unregister := context.AfterFunc(ctx, func() { _ = t.pipe.write(encodeCall(call{op: opStop})) })
 		defer unregister()
 	}
 
@@ -193,7 +202,7 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 			return closeOnce()
 		}
 
-		// Wait for the responder's magic line, but only for as long as a login may take.
+		// Wait for the responder's greeting, but only for as long as a login may take.
 		guarded := newWatchdog(conn, closeOnce)
 		guarded.start(cmp.Or(o.LoginTime, silenceLimit))
 		p, banner, err := openPipe(guarded, guarded, maxBanner)
@@ -201,6 +210,10 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 		var unanswered *NoAnswerError
 		if errors.As(err, &unanswered) && unanswered.Got == "" && guarded.silence() > 0 {
 			return [2]end{}, &SilenceError{Duration: guarded.silence()}
+		}
+		if errors.Is(err, ErrOtherProtocol) {
+			// Leave out the error of hangUp, which could make the refusal count as an outage.
+			return [2]end{}, err
 		}
 		if err != nil {
 			return [2]end{}, errors.Join(hangUp(), err)
@@ -213,8 +226,7 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 		here := readOnlyIf(dryRun, &storeEnd{Store: a, lifetime: ctx})
 		there := &remoteEnd{
 			transport: &pipeTransport{pipe: p, watchdog: guarded, close: closeOnce},
-			create:    create && !dryRun,
-			dryRun:    dryRun,
+			hello:     hello{create: create && !dryRun, dryRun: dryRun},
 		}
 
 		// If the store disappears later, a new connection must not create it again.

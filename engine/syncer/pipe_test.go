@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -179,5 +180,65 @@ func TestFamilyStaysPrivate(t *testing.T) {
 	}
 	if n := len(contentOf(t, there)); n != 4 || bytes.Contains(sent.Bytes(), []byte("secret")) {
 		t.Errorf("the other store has %d keys, want 4, or the private family is in the calls", n)
+	}
+}
+
+// A fixedConn yields a fixed output, and reports an outage when it is closed, as the connection to
+// a program does that has failed.
+type fixedConn struct{ io.Reader }
+
+func (fixedConn) Write(b []byte) (int, error) { return len(b), nil }
+func (fixedConn) Close() error                { return engine.ErrUnavailable }
+
+// A client refuses another version of the protocol, even after a banner, and creates no store.
+func TestClientRefusesOtherProtocol(t *testing.T) {
+	for _, output := range []string{"kvsh sync 1\n", "kvsh sync 3\n", "kvsh sync 12\n", "Welcome 1\nkvsh sync 1\n"} {
+		path := t.TempDir() + "/here.kv"
+		dial := func() (io.ReadWriteCloser, error) { return fixedConn{strings.NewReader(output)}, nil }
+		if err := SyncPipe(t.Context(), openPath(t, path), dial, true, Options{}); !errors.Is(err, ErrOtherProtocol) {
+			t.Errorf("SyncPipe() after %q = %v, want ErrOtherProtocol", output, err)
+		}
+		if _, err := os.Stat(path); err == nil {
+			t.Errorf("SyncPipe() after %q has created the store", output)
+		}
+	}
+}
+
+// A running sync ends if it reconnects to another version of the protocol.
+func TestOtherProtocolIsNoOutage(t *testing.T) { synctest.Test(t, testOtherProtocolIsNoOutage) }
+
+func testOtherProtocolIsNoOutage(t *testing.T) {
+	here, there := polledStore{openPath(t, t.TempDir()+"/here.kv")}, polledStore{openPath(t, t.TempDir()+"/there.kv")}
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer stop()
+	var first net.Conn
+	dial := func() (io.ReadWriteCloser, error) {
+		if first != nil {
+			return fixedConn{strings.NewReader("kvsh sync 3\n")}, nil
+		}
+		first = serveInMemory(t, func(bool) (Store, error) { return there, nil }, nil)
+		return first, nil
+	}
+	o := Options{
+		Reopen: func() (Store, Store, error) { return here, nil, nil },
+		InSync: func(Arrived, Arrived) { first.Close() },
+	}
+	if err := SyncPipe(ctx, here, dial, false, o); !errors.Is(err, ErrOtherProtocol) {
+		t.Errorf("SyncPipe() = %v, want ErrOtherProtocol", err)
+	}
+}
+
+// Every combination of the flags of an outcome survives the wire.
+func TestOutcomeOverWire(t *testing.T) {
+	for bits := range 1 << 5 {
+		want := outcome{keyRef: refOf("\x00k")}
+		for i, flag := range []*bool{&want.outdated, &want.recovered, &want.conflict, &want.unrecorded, &want.tooLarge} {
+			*flag = bits>>i&1 == 1
+		}
+		tuples, err := decodeAnswer(encodeAnswer([]tuple{packOutcome(&want)}, nil))
+		must(t, err)
+		if got := unpackOutcome(&tuples[0]); got != want {
+			t.Errorf("the outcome %+v arrives as %+v", want, got)
+		}
 	}
 }

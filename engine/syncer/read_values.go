@@ -38,9 +38,7 @@ func (s *storeEnd) read(ctx context.Context, requests []readRequest) ([]item, er
 	if err != nil {
 		return nil, err
 	}
-	if !s.forOldClient {
-		s.addAuthors(ctx, items, requests)
-	}
+	s.addAuthors(ctx, items, requests)
 	return items, nil
 }
 
@@ -102,7 +100,7 @@ func (s *storeEnd) readNewest(
 	size := 0
 	err = state.readKeys(tx, refs, func(i int, k *keyState) bool {
 		// The loser of a conflict is always the newest write, which is the user's last edit.
-		if s.readPoint.hasChangedSince(k) && !s.asksForLoser(&requests[i]) {
+		if s.readPoint.hasChangedSince(k) && !requests[i].isLoser {
 			// Unlike the request, k has the name of a key whose id is a hash. refs keeps that name
 			// in case the transaction starts again.
 			refs[i] = k.keyRef
@@ -125,15 +123,6 @@ func (s *storeEnd) readFromHistory(tx engine.Tx, state *storeState, changed []re
 		size += result.items[index].size()
 		return size < maxBytes
 	})
-}
-
-// asksForLoser reports whether a request is for a write that loses at the other end. A request that
-// has come through a pipe has no isLoser flag, but the order of the calls tells: every release
-// reads the losers of the second end before it puts anything there, and reads the winners that may
-// conflict afterwards.
-func (s *storeEnd) asksForLoser(r *readRequest) bool {
-	isLoserByOrder := r.mayConflict && !s.hasReceived
-	return r.isLoser || isLoserByOrder
 }
 
 // addItem makes the write of k the answer to the request with the given index.

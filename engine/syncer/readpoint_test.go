@@ -41,7 +41,7 @@ func valuesOf(t *testing.T, s engine.Store) map[string]string {
 // runRound runs one round between two ends. The second one is behind the wire.
 func runRound(t *testing.T, first, second end) {
 	t.Helper()
-	x := exchange{ends: [2]end{first, overWire(second, true)}}
+	x := exchange{ends: [2]end{first, overWire(second)}}
 	must(t, x.run(t.Context()))
 }
 
@@ -266,7 +266,7 @@ func TestTrimDoesNotEndASync(t *testing.T) {
 
 	mustSet(t, all[0], "second")
 	trimmed := &storeEnd{Store: &refusingStore{all[1], engine.ErrHistoryGone, 100}}
-	for _, second := range []end{trimmed, overWire(trimmed, true)} {
+	for _, second := range []end{trimmed, overWire(trimmed)} {
 		x := exchange{ends: [2]end{&storeEnd{Store: all[0]}, second}}
 		if err := x.run(t.Context()); !isTemporary(err, false) {
 			t.Errorf("run() with a %T = %v, want a temporary error", second, err)

@@ -14,18 +14,15 @@ import (
 
 // A transport carries the frames of a remoteEnd to a responder.
 type transport interface {
-	// roundTrip sends the frame of a call and returns the frame of its answer. hasHeartbeats says
-	// whether the responder shows signs of life while it works.
-	roundTrip(ctx context.Context, o op, frame []byte, hasHeartbeats bool) ([]byte, error)
+	// roundTrip sends the frame of a call and returns the frame of its answer.
+	roundTrip(ctx context.Context, o op, frame []byte) ([]byte, error)
 }
 
 // A remoteEnd is the end (one side of a sync) for a store in another process. It makes one call at
 // a time.
 type remoteEnd struct {
 	transport transport
-	create    bool // ask the responder to create the store
-	dryRun    bool // ask the responder not to write
-	extended  bool // the responder has accepted the protocol extensions
+	hello     hello
 }
 
 // call sends one call and returns the tuples of its answer. It checks their number, so that the
@@ -36,7 +33,7 @@ func (r *remoteEnd) call(ctx context.Context, o op, args []tuple) ([]tuple, erro
 	}
 
 	c := call{op: o, args: args}
-	frame, err := r.transport.roundTrip(ctx, o, encodeCall(c, r.extended), r.extended)
+	frame, err := r.transport.roundTrip(ctx, o, encodeCall(c))
 	if err != nil {
 		return nil, err
 	}
@@ -48,23 +45,13 @@ func (r *remoteEnd) call(ctx context.Context, o op, args []tuple) ([]tuple, erro
 	return results, err
 }
 
-var errOldResponder = engine.Errorf(engine.ErrUnsupported, "a dry run needs a newer kvsh on the other side")
-
-// identify also negotiates the features of the connection, so it must be the first call.
+// identify also tells the responder how to open its store, so it must be the first call.
 func (r *remoteEnd) identify(ctx context.Context) (uint64, error) {
-	offer := hello{features: features{extended: true, dryRun: r.dryRun}, create: r.create}
-	r.create = false
-	results, err := r.call(ctx, opID, packHello(offer))
+	results, err := r.call(ctx, opID, packHello(r.hello))
 	if err != nil {
 		return 0, err
 	}
-
-	responder := unpackIdentity(&results[0])
-	r.extended = responder.extended
-	if r.dryRun && !responder.dryRun {
-		return 0, errOldResponder
-	}
-	return responder.storeID, nil
+	return unpackStoreID(&results[0]), nil
 }
 
 func (r *remoteEnd) beginRound(ctx context.Context, since status) (roundStart, error) {
@@ -104,21 +91,17 @@ func (r *remoteEnd) wait(ctx context.Context, since status) error {
 }
 
 func (r *remoteEnd) recordSync(ctx context.Context, partner string) error {
-	if !r.extended {
-		return nil // an older release has no partner log
-	}
 	_, err := r.call(ctx, opSynced, packPartner(partner))
 	return err
 }
 
-// dispatch runs a call from a remoteEnd on e, and returns the packed results. accepted is the set
-// of features that the answer to opID confirms. A call with an unknown op or the wrong number of
-// arguments fails with engine.ErrUnsupported.
-func dispatch(ctx context.Context, e end, accepted features, c call) ([]tuple, error) {
+// dispatch runs a call from a remoteEnd on e, and returns the packed results. A call with an
+// unknown op or the wrong number of arguments fails with engine.ErrUnsupported.
+func dispatch(ctx context.Context, e end, c call) ([]tuple, error) {
 	switch {
 	case c.op == opID:
 		id, err := e.identify(ctx)
-		return packIdentity(identity{features: accepted, storeID: id}), err
+		return packStoreID(id), err
 	case c.op == opBeginRound && len(c.args) == 1:
 		result, err := e.beginRound(ctx, unpackStatus(&c.args[0]))
 		return packRoundStart(result), err

@@ -28,7 +28,6 @@ func (s *storeEnd) beginRound(ctx context.Context, since status) (roundStart, er
 		return roundStart{}, err
 	}
 	s.readPoint = nil
-	s.hasReceived = false
 
 	state, err := s.advanceToNewest(ctx)
 	if err != nil {

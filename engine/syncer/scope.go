@@ -6,8 +6,8 @@ import (
 )
 
 // A scope limits a sync to one column family. The empty scope is all families. Only the side that
-// starts the sync applies it, so it works with every release on the other side, which learns
-// neither the keys nor the names of the other families.
+// starts the sync applies it, so the other side learns neither the keys nor the names of the other
+// families.
 //
 // A sync names a key by the id of its metadata, which is "=FAMILY\x00KEY", or "#HASH" for a very
 // long key (see keyRef). A hashed id does not show its family. So idRanges and filterEntries let

@@ -41,8 +41,7 @@ type versionVector struct {
 }
 
 // unknownWriter is the writer of a write without a version vector. That is either the first write
-// of a key, which has no ancestors, or a write that passed through a release that does not keep
-// version vectors.
+// of a key, which has no ancestors, or a write whose metadata 0.1.0 or 0.2.0 has stored.
 const unknownWriter = 0
 
 // A span is a set of writes of one key. There are three kinds:
@@ -83,7 +82,7 @@ func vectorOf(meta *metadata) versionVector {
 	}
 
 	if v.writer == unknownWriter {
-		// An older release records only the newest stamp that the writer had seen.
+		// Metadata from 0.1.0 or 0.2.0 tells only the newest stamp that the writer had seen.
 		v.ancestors = []span{allWritesUpTo(meta.priorStamp)}
 	} else {
 		v.ancestors = []span{meta.implicitParent()}
@@ -213,8 +212,8 @@ func (s span) includesWrite(meta *metadata, writer uint32) bool {
 	if writer != unknownWriter {
 		return writer == s.writer
 	}
-	// A first write is never combined into a range. Otherwise an older release has dropped the
-	// writer, and the tie-breaker has to stand in for it.
+	// A first write is never combined into a range. Any other write without a writer was stored by
+	// 0.1.0 or 0.2.0, and the tie-breaker has to stand in for its writer.
 	return !meta.isFirstWrite() && hasSameTieBreaker
 }
 

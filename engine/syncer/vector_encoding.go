@@ -70,8 +70,7 @@ func (v *versionVector) pack() packedVector {
 	return packedVector(b)
 }
 
-// unpack decodes a version vector. A malformed one is treated like the missing version vector of an
-// older release.
+// unpack decodes a version vector. A malformed one counts as missing; see unknownWriter.
 func (p packedVector) unpack() versionVector {
 	if len(p) < writerSize {
 		return versionVector{}

@@ -13,10 +13,6 @@ const (
 	// silenceLimit is how long the client waits for any byte during a call. It is more than twice
 	// maxWait, after which the other side answers a pending opWait.
 	silenceLimit = 45 * time.Second
-
-	// oldResponderLimit replaces silenceLimit for most calls if the other side is an older release,
-	// which sends no heartbeats and may work on one call for minutes.
-	oldResponderLimit = 10 * time.Minute
 )
 
 // A watchdog wraps the connection to another process, and closes it if no byte moves for too long.
