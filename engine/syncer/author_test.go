@@ -24,7 +24,7 @@ func TestAuthorsOfManyCommits(t *testing.T) {
 		items, requests := make([]item, c.count), make([]readRequest, c.count)
 		for i := range items {
 			items[i].keyRef, items[i].authorRev = refOf("\x00k"), engine.Rev(i+1)
-			requests[i].mayConflict = c.mayConflict
+			requests[i] = readRequest{mayConflict: c.mayConflict, isLoser: c.mayConflict}
 		}
 		s := &storeEnd{Store: bulkCommitStore{}}
 		s.addAuthors(t.Context(), items, requests)

@@ -1,9 +1,6 @@
 package syncer
 
-import (
-	"bytes"
-	"context"
-)
+import "bytes"
 
 // When two writes of a key meet, the greater version wins. This file decides whether that discards
 // a change of the user, which is a conflict. It compares two items, each of which is a value with
@@ -17,7 +14,7 @@ import (
 //	deleted or expired   deleted              noConflict
 //	a value              deleted              lostUpdate
 //	deleted or expired   a value              lostUpdate
-//	"a"                  "b"                  lostUpdate
+//	"a"                  "b"                  lostUpdate, unless an Equivalence excuses it
 //	"a" with a TTL       "a" without one      lostUpdate, and likewise the other way round
 //	"a"                  "a"                  noConflict
 //	4 changed to 5       4 changed to 5       lostIncrement, since the sum may have to be 6
@@ -35,7 +32,7 @@ const (
 
 // classifyConflict reports what is discarded when winner wins over loser. Both items must have been
 // read with their values.
-func (s *storeState) classifyConflict(winner, loser *item) conflictKind {
+func (s *storeState) classifyConflict(winner, loser *item, canStandIn Equivalence) conflictKind {
 	// If damage has destroyed the losing write, its store holds at most an older value of the key,
 	// and replacing that value discards no change.
 	isRealWrite := loser.hasVersion() && !loser.isWriteDestroyed()
@@ -51,7 +48,13 @@ func (s *storeState) classifyConflict(winner, loser *item) conflictKind {
 		return noConflict
 	}
 
-	if !s.differAtMostInValue(winner, loser) || !bytes.Equal(winner.value, loser.value) {
+	if !s.differAtMostInValue(winner, loser) {
+		return lostUpdate
+	}
+	if !bytes.Equal(winner.value, loser.value) {
+		if canStandIn.excuses(winner, loser) {
+			return noConflict
+		}
 		return lostUpdate
 	}
 	if mayShareEarlierValue(winner, loser) && isInteger(loser.value) {
@@ -94,34 +97,19 @@ func canConflict(winner, loser *metadata) bool {
 	return !winner.descendsFrom(loser) && !winner.hasBeaten(loser)
 }
 
-// equivalenceKey is the context key for the function of WithEquivalence.
-type equivalenceKey struct{}
+// An Equivalence reports whether the value a can stand in for the different value b, for example
+// because both are encryptions of one text. Two concurrent writes are no conflict if the winning
+// value can stand in for the losing one. The last write still wins.
+type Equivalence func(a, b []byte) bool
 
-// WithEquivalence returns a context for Sync, SyncPipe or Serve in which two concurrent writes of
-// different values are no conflict if areEquivalent reports true for the values, for example
-// because they are encryptions of one text. The last write still wins. It applies only to the
-// stores in this process.
-//
-// The function reports whether a, the value that wins, can stand in for b. If the writes expire at
-// different times, b must also be able to stand in for a.
-func WithEquivalence(ctx context.Context, areEquivalent func(a, b []byte) bool) context.Context {
-	return context.WithValue(ctx, equivalenceKey{}, areEquivalent)
-}
-
-// classifyConflictIn is like classifyConflict, but applies the equivalence of ctx, if it has one.
-func (s *storeState) classifyConflictIn(ctx context.Context, winner, loser *item) conflictKind {
-	kind := s.classifyConflict(winner, loser)
-	canStandIn, hasEquivalence := ctx.Value(equivalenceKey{}).(func(a, b []byte) bool)
-	if kind != lostUpdate || !hasEquivalence {
-		return kind
+// excuses reports whether nothing is lost when winner replaces the different value of loser. A nil
+// Equivalence excuses nothing.
+func (canStandIn Equivalence) excuses(winner, loser *item) bool {
+	if canStandIn == nil || !canStandIn(winner.value, loser.value) {
+		return false
 	}
 
-	if !s.differAtMostInValue(winner, loser) || !canStandIn(winner.value, loser.value) {
-		return lostUpdate
-	}
-	if winner.expires != loser.expires && !canStandIn(loser.value, winner.value) {
-		// One side has changed the value, and the other side's expiry is discarded.
-		return lostUpdate
-	}
-	return noConflict
+	// If the values are equivalent in only one direction, one side has changed the value. A
+	// different expiry from the other side would then be discarded.
+	return winner.expires == loser.expires || canStandIn(loser.value, winner.value)
 }

@@ -8,7 +8,6 @@ import (
 // An equivalence excuses only a difference in the values. If the expiries differ, it must hold in
 // both directions.
 func TestEquivalentValues(t *testing.T) {
-	ctx := WithEquivalence(t.Context(), bytes.HasPrefix)
 	state := storeState{now: 1}
 	for _, c := range []struct {
 		winner, loser               string
@@ -25,7 +24,7 @@ func TestEquivalentValues(t *testing.T) {
 		winner, loser := item{value: []byte(c.winner)}, item{value: []byte(c.loser)}
 		winner.version, winner.expires = version{20, 1}, c.winnerExpires
 		loser.version, loser.expires = version{10, 2}, c.loserExpires
-		if got := state.classifyConflictIn(ctx, &winner, &loser); got != c.want {
+		if got := state.classifyConflict(&winner, &loser, bytes.HasPrefix); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
 	}

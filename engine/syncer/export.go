@@ -2,7 +2,6 @@ package syncer
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"kvsh/engine"
@@ -11,53 +10,8 @@ import (
 
 // This file serves programs that copy a synced store into another kind of store. The copy needs the
 // sync metadata of each key, which holds the version that decides whether the key wins in a later
-// sync. A key that was written after the last sync has no such metadata stored yet, so the
-// functions here take the metadata from its keyState, which computes it.
-//
-// Export is for a copy that renumbers its revisions, and PendingNotes for a copy that keeps them.
-
-// Export calls put for each key of a synced store, with the writes that recreate the key and its
-// sync metadata in a store that numbers its revisions differently. A very long key may be passed
-// twice. The writes of one call must be committed together. The copied keys keep their versions, so
-// that they do not win over the writes that other copies have made since.
-func Export(ctx context.Context, from Store, put func(...engine.Write) error) error {
-	s := storeEnd{Store: from}
-	if err := s.prepare(ctx); err != nil {
-		return err
-	}
-
-	return from.View(ctx, func(tx engine.Tx) error {
-		state, err := s.stateIn(tx)
-		if err != nil {
-			return err
-		}
-		return visitKeys(&state, tx, func(k *keyState) error { return exportKey(tx, k, s.keep, put) })
-	})
-}
-
-// exportKey calls put with the value of a key, if it has one, and with its metadata.
-func exportKey(tx engine.Tx, k *keyState, keep time.Duration, put func(...engine.Write) error) error {
-	meta := keyedMetadata{keyRef: k.clone(), metadata: k.metadata}
-	// In the copy, the value and its metadata are written by the same commit.
-	meta.rev = thisCommit
-	metadataWrite := meta.asWrite(tx.Now(), keep)
-
-	family, key := meta.split()
-	if key == "" {
-		// The metadata belongs to a long key whose name is unknown.
-		return nil
-	}
-
-	// A resurrected value is an old one that damage has exposed after the key was deleted or expired.
-	entry, err := tx.In(family).Get(key)
-	if errors.Is(err, engine.ErrNotFound) || k.isResurrected {
-		return put(metadataWrite)
-	}
-	if err != nil {
-		return err
-	}
-	return put(engine.Write{Family: family, Key: key, Value: entry.Value, Expires: entry.Expires}, metadataWrite)
-}
+// sync. A key that was written after the last sync has no such metadata stored yet, so PendingNotes
+// takes the metadata from its keyState, which computes it.
 
 // PendingNotes calls put with the sync metadata entries ("notes") that the next sync of a store
 // would write, dated as if an earlier sync had written them. A copy needs these entries if it keeps

@@ -157,7 +157,7 @@ func (e *fastEnd) merge(incoming *item) (order int) {
 	local := item{keyedMetadata: keyedMetadata{metadata: localMetadata}, noValue: localMetadata.lacksValue(&c.latest), value: valueOf(localBy)}
 	if !state.wins(incoming, &local.metadata) {
 		order = incoming.compare(local.version)
-		if order < 0 && local.metadata == c.metadata && !local.hasBeaten(&incoming.metadata) && state.classifyConflict(&local, incoming) != noConflict {
+		if order < 0 && local.metadata == c.metadata && !local.hasBeaten(&incoming.metadata) && state.classifyConflict(&local, incoming, nil) != noConflict {
 			w.observeRejection(e.i, k, e.partner)
 			e.begin()
 			local.addRemoteLoser(incoming.metadata)
@@ -165,7 +165,7 @@ func (e *fastEnd) merge(incoming *item) (order int) {
 		}
 		return order
 	}
-	w.observeAdoption(e.i, k, e.partner, state.classifyConflict(incoming, &local) != noConflict)
+	w.observeAdoption(e.i, k, e.partner, state.classifyConflict(incoming, &local, nil) != noConflict)
 	e.begin()
 	meta := incoming.metadata
 	meta.adopt(&local.metadata, localBy == incomingBy)

@@ -61,7 +61,7 @@ func (c conflictStatus) outcomeFor(ref keyRef) outcome {
 // winner. If so, it writes a record, unless the store already has MaxConflicts of them.
 func (m *merge) recordConflict(incoming *item, local *keyState, v verdict) (conflictStatus, error) {
 	winner, loser := v.rank(incoming, &local.item)
-	kind := m.state.classifyConflictIn(m.ctx, winner, loser)
+	kind := m.state.classifyConflict(winner, loser, m.store.canStandIn)
 	if kind == noConflict {
 		return conflictAbsent, nil
 	}

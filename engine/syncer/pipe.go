@@ -223,7 +223,7 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 		}
 
 		dryRun := o.DryRun != nil
-		here := readOnlyIf(dryRun, &storeEnd{Store: a, lifetime: ctx})
+		here := readOnlyIf(dryRun, &storeEnd{Store: a, lifetime: ctx, canStandIn: o.CanStandIn})
 		there := &remoteEnd{
 			transport: &pipeTransport{pipe: p, watchdog: guarded, close: closeOnce},
 			hello:     hello{create: create && !dryRun, dryRun: dryRun},

@@ -76,7 +76,7 @@ func serveOn(t *testing.T, responder net.Conn, open func(bool) (Store, error), s
 	go func() {
 		defer close(done)
 		defer responder.Close()
-		_ = Serve(t.Context(), open, responder, tappedConn{Conn: responder, silenced: silenced})
+		_ = Serve(t.Context(), open, responder, tappedConn{Conn: responder, silenced: silenced}, ServeOptions{})
 	}()
 	t.Cleanup(func() { <-done })
 }

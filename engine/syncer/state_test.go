@@ -13,18 +13,21 @@ import (
 )
 
 // Long keys are visited last. That must not hide an error at the last of the other keys.
-func TestExportStopsAtAnError(t *testing.T) {
-	db := authoredStores(t, "ada")[0]
-	mustSet(t, db, strings.Repeat("a", engine.MaxKeySize), "z")
+func TestPendingNotesStopAtAnError(t *testing.T) {
+	all := authoredStores(t, "ada", "bob")
+	mustSet(t, all[0], "synced")
+	syncOnce(t, all[0], all[1])
+	mustSet(t, all[0], strings.Repeat("a", engine.MaxKeySize), "z")
+
 	errFull := errors.New("full")
-	err := Export(t.Context(), db, func(writes ...engine.Write) error {
-		if writes[0].Key == "z" {
+	err := PendingNotes(t.Context(), all[0], func(e engine.Entry) error {
+		if strings.HasSuffix(e.Key, "\x00z") {
 			return errFull
 		}
 		return nil
 	})
 	if !errors.Is(err, errFull) {
-		t.Errorf("Export() = %v, want %v", err, errFull)
+		t.Errorf("PendingNotes() = %v, want %v", err, errFull)
 	}
 }
 

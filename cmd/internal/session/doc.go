@@ -20,8 +20,6 @@
 //   - manifest.WithInit marks a new database as created by kvsh init.
 //   - manifest.WithLockWait sets how long a writer waits for the write lock.
 //   - WithoutPreview keeps a dry run from printing its changes.
-//   - syncer.WithEquivalence keeps sync from recording a conflict between values that can stand in
-//     for each other, such as two encryptions of one text.
 //
 // Three more apply only on a server:
 //
