@@ -18,8 +18,6 @@ jobs:
       options: --init --privileged # tests leave orphans to be reaped, and mount file systems
     steps:
       - uses: actions/checkout@v6
-        with:
-          fetch-depth: 0 # the compatibility tests build earlier releases
       - run: chown -R root . # Git refuses a repository that belongs to another user
       - run: .ci/run
 

@@ -23,7 +23,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0
+          fetch-depth: 0 # the mutants are chosen by the changes since the last release
       - run: chown -R root .
       - run: .ci/search ${{ matrix.arguments }}
       - name: Show the inputs that fuzz tests have saved

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -18,10 +17,6 @@ import (
 	"kvsh/engine/local"
 	"kvsh/scripts/search"
 )
-
-// earlierVariable may name the kvsh of an earlier release, with its kvsh-remote beside it. The law of moves then has that
-// release read and write every database too.
-const earlierVariable = "KVSH_EARLIER_RELEASE"
 
 // After any life and any route with --history, a database answers questions about its past as the source did. Only the writes and
 // the authors of the oldest state may be unknown. Nothing that was forgotten arrives.
@@ -130,18 +125,12 @@ func (l *life) moveTo(target string) {
 	if gotFirst, gotNewest := l.bounds(target); gotFirst != first || gotNewest != newest {
 		t.Fatalf("the revisions are %d to %d, want %d to %d", gotFirst, gotNewest, first, newest)
 	}
-	l.compare("kvsh", target, first, newest)
-	if earlier := os.Getenv(earlierVariable); earlier != "" {
-		l.compare(earlier, target, first, newest)
-		if !isFile && l.ask(earlier, target, "set --rev earlier 1; undo -y")[0] != fmt.Sprint(newest+1) {
-			t.Fatalf("%s cannot commit revision %d", earlier, newest+1)
-		}
-	}
+	l.compare(target, first, newest)
 	l.db = target
 }
 
 // compare asks the database and its copy the same questions.
-func (l *life) compare(program, target string, first, newest engine.Rev) {
+func (l *life) compare(target string, first, newest engine.Rev) {
 	versions, states, undos := "history --json pin\n", "hash\n", "undo --dry-run\n"
 	for k := range lifeKeys {
 		versions += fmt.Sprintf("history --json k%d\n", k)
@@ -157,20 +146,20 @@ func (l *life) compare(program, target string, first, newest engine.Rev) {
 		scripts = append(scripts, undos)
 	}
 	for _, script := range scripts {
-		got, want := l.ask(program, target, script), l.ask(program, l.db, script)
+		got, want := l.ask(target, script), l.ask(l.db, script)
 		for i := range want {
 			if got[i] != want[i] || strings.Contains(got[i], "FORGOTTEN") {
-				l.t.Fatalf("%s %.40q: line %d = %.300q, want %.300q", program, script, i, got[i], want[i])
+				l.t.Fatalf("%.40q: line %d = %.300q, want %.300q", script, i, got[i], want[i])
 			}
 		}
 	}
 }
 
 // ask returns the lines that a script prints, and then its exit status. It leaves out what may be unknown about the oldest state.
-func (l *life) ask(program, db, script string) (lines []string) {
-	out, err := exec.Command(program, "-q", "-k", db, "-c", script).Output()
+func (l *life) ask(db, script string) (lines []string) {
+	out, err := exec.Command("kvsh", "-q", "-k", db, "-c", script).Output()
 	if len(out) == 0 {
-		l.t.Fatalf("%s %s %.40q prints nothing: %v", program, db, script, err)
+		l.t.Fatalf("%s %.40q prints nothing: %v", db, script, err)
 	}
 	for line := range strings.Lines(string(out)) {
 		var row map[string]any

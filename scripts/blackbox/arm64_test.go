@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"kvsh/scripts/search"
@@ -27,6 +26,8 @@ var fileTurns = []string{
 	"kvsh send | other replica.kv receive",
 	`test "$(kvsh hash)" = "$(other replica.kv hash)"`,
 	"kvsh sync --create --once usb.kv && other usb.kv set d 1 && other sync --once usb.kv && kvsh exists d",
+	`printf %s token | kvsh set --secret s && test "$(other get s)" = token`,
+	"kvsh snapshot save --encrypt-to self s.kvs.age && other opened.kv restore s.kvs.age",
 }
 
 // TestARM64 runs the program for arm64 under qemu. No test here lets it start another program, as
@@ -48,7 +49,7 @@ func TestARM64(t *testing.T) {
 			t.Fatal(err)
 		}
 		load := fmt.Sprintf("kvsh import '%s'", records)
-		takeTurns(t, emulated, slices.Concat([]string{load}, fileTurns, secretTurns))
+		takeTurns(t, emulated, append([]string{load}, fileTurns...))
 	})
 
 	t.Run("alone", func(t *testing.T) {
@@ -59,4 +60,36 @@ func TestARM64(t *testing.T) {
 			t.Errorf("under qemu: %v", err)
 		}
 	})
+}
+
+// takeTurns runs the lines alternately with this program and another one, once in each order.
+func takeTurns(t *testing.T, otherProgram string, turns []string) {
+	bins := [2]string{t.TempDir(), t.TempDir()}
+	for i, bin := range bins {
+		names := []string{"kvsh", "other"}
+		for j, p := range []string{program, otherProgram} {
+			if err := os.Symlink(p, filepath.Join(bin, names[(i+j)%2])); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for begins := range bins {
+		dir := testenv.MemoryDir(t)
+		for i, line := range turns {
+			run := func(line string) result {
+				c := exec.CommandContext(t.Context(), "sh", "-c", line)
+				c.Dir = dir
+				c.Env = append(environment(dir), "KVSH_DB=test.kv", "PATH="+bins[(begins+i)%2]+":"+os.Getenv("PATH"))
+				return finish(t, c, "")
+			}
+			if r := run(line); r.code != 0 {
+				t.Fatalf("%s: exit %d\nstderr: %s", line, r.code, r.stderr)
+			}
+			const state = "hash && $0 list -v && $0 -q log --raw | cut -f 1 && $0 -q check >check"
+			one, other := run("sh -c 'kvsh "+state+"' kvsh"), run("sh -c 'other "+state+"' other")
+			if one != other || one.code != 0 {
+				t.Fatalf("after %s, one program finds %+v, the other one %+v", line, one, other)
+			}
+		}
+	}
 }
