@@ -569,9 +569,9 @@ func TestReceiveFirstVersion(t *testing.T) {
 	}
 	stream[headerAnswersAt] = 1
 	sealStream(stream)
-	_, err := Receive(t.Context(), w.replicaIn("live"), bytes.NewReader(stream), io.Discard, false, w.options())
-	if err == nil || !strings.Contains(err.Error(), "must be upgraded") {
-		t.Errorf("Receive from a running sender = %v, want a refusal", err)
+	result, err := Receive(t.Context(), w.replicaIn("live"), bytes.NewReader(stream), io.Discard, false, w.options())
+	if err == nil || !strings.Contains(err.Error(), "upgrade kvsh at both ends") || !result.Answered {
+		t.Errorf("Receive from a running sender = %+v, %v, want a refusal of a sender that waits", result, err)
 	}
 }
 

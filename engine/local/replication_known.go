@@ -24,8 +24,12 @@ var ErrReplicaMissing = errors.New("the replica of earlier sends is missing")
 // SendTo is Send with answers, for a replica that has a name, such as its path. The database
 // remembers the name if this process may write to it. If the receiver of a later call with that
 // name has no database, SendTo returns ErrReplicaMissing, unless create is set.
+//
+// Unlike Send, it also notices a receiver behind a filter, such as pv, that has left without an
+// answer.
 func (db *DB) SendTo(ctx context.Context, name string, create bool, to io.Writer, answers io.Reader, follow bool) (engine.Rev, error) {
 	s := db.newSender(to, answers, follow)
+	s.probes = true
 	sum := sha256.Sum256([]byte(name))
 	file := ospath.Join(manifest.LocksDir, knownReplicaPrefix+hex.EncodeToString(sum[:8]))
 	if _, err := s.db.dir.Stat(file); err == nil {

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -25,6 +24,7 @@ type streamReader struct {
 	sum uint32 // the checksum of the stream so far
 
 	// These fields come from the header.
+	version      byte
 	databaseID   [16]byte
 	readsAnswers bool // whether the sender listens to the receiver
 
@@ -46,19 +46,17 @@ func openStream(in io.Reader) (*streamReader, error) {
 	if err != nil || !bytes.HasPrefix(header, []byte(streamMagic)) {
 		return nil, ErrStream
 	}
-	version, readsAnswers := header[headerVersionAt], header[headerAnswersAt] == 1
+	version := header[headerVersionAt]
 	if version != streamVersion && version != versionWithoutNotes {
 		return nil, fmt.Errorf("the input: %w", engine.ErrNewer)
-	}
-	if version == versionWithoutNotes && readsAnswers {
-		return nil, errors.New("the sender runs kvsh 1.x, and must be upgraded")
 	}
 
 	return &streamReader{
 		in:           buffered,
 		sum:          crc32.ChecksumIEEE(header),
+		version:      version,
 		databaseID:   [16]byte(header[headerIDAt:]),
-		readsAnswers: readsAnswers,
+		readsAnswers: header[headerAnswersAt] == 1,
 	}, nil
 }
 
