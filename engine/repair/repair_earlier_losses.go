@@ -29,9 +29,6 @@ import (
 // repair writes those tombstones at the revision of the snapshot, where the state is exact again.
 // So the result has the revision just after each gap.
 func (d *damagedDB) inferredDeletes() (revs []revRange) {
-	if d.usesOldRule(ignoresInferredDeletes) {
-		return nil
-	}
 	for _, gap := range d.man.Gaps() {
 		if lacksChanges(gap) {
 			revs = append(revs, revRange{gap.Last + 1, gap.Last + 1})
@@ -44,7 +41,7 @@ func (d *damagedDB) inferredDeletes() (revs []revRange) {
 // of the database has lost. A repair changes the copy ID, so a snapshot with the current copy ID
 // was saved after the last repair, and has no such writes.
 func (g *gatherer) revsLostInEarlierRepairs(s *sourceSnapshot) (lost revRanges) {
-	if g.db.usesOldRule(countsPreviouslyLostWrites) || g.db.isFromCurrentCopyID(s) {
+	if g.db.isFromCurrentCopyID(s) {
 		return nil
 	}
 

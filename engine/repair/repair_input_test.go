@@ -51,23 +51,17 @@ func TestLeftoverSegmentsAreNotRead(t *testing.T) {
 	inLog := func(first engine.Rev) string { return log.Dir + "/" + log.SegmentName(first) }
 	for _, test := range []struct {
 		name        string
-		release     release
 		files, want []string
 	}{
 		{
-			"an older copy was put back", thisRelease,
+			"an older copy was put back",
 			[]string{inHistory(1), inHistory(21), inHistory(41), inLog(21)},
 			[]string{inHistory(1), inLog(21)},
 		},
 		{
-			"MANIFEST is out of date", thisRelease,
+			"MANIFEST is out of date",
 			[]string{inHistory(1), inHistory(21), inLog(41)},
 			[]string{inHistory(1), inHistory(21), inLog(41)},
-		},
-		{
-			"release 1.3.0 trusts MANIFEST", release130,
-			[]string{inHistory(1), inHistory(21), inLog(41)},
-			[]string{inHistory(1), inLog(41)},
 		},
 	} {
 		path := t.TempDir()
@@ -90,7 +84,6 @@ func TestLeftoverSegmentsAreNotRead(t *testing.T) {
 		}
 
 		db := newDamagedDB(t.Context(), dir, new(Report))
-		db.release = test.release
 		must(db.readManifest(time.Now()))
 		var got []string
 		for _, segment := range db.segments {

@@ -136,7 +136,7 @@ func countAsLogged(losses []*Loss, v *table.Version) {
 // written to it. Then some of the lost versions are in no record, and even a complete log does not
 // recover the loss.
 func (g *gatherer) hasUnloggedVersions(l *Loss) bool {
-	if !l.isInTable() || g.db.usesOldRule(trustsCompleteLog) {
+	if !l.isInTable() {
 		return false
 	}
 	// N is too high for this comparison if some of the versions are also in other tables.

@@ -128,8 +128,7 @@ func (r *refill) isFullyRecovered(l *Loss) bool {
 	if !l.areAllVersionsFound() {
 		return false
 	}
-	mayHaveRevivedKey := l.mayReviveDeletedKey && !r.snapshot.isAuthoritative
-	return !mayHaveRevivedKey || r.db.usesOldRule(ignoresRevivedKeys)
+	return !l.mayReviveDeletedKey || r.snapshot.isAuthoritative
 }
 
 // recoverLossAt ends a loss at revision rev, whose state is known again. If the loss has later
@@ -228,7 +227,7 @@ func (r *refill) mayBeReplaced(v *table.Version) bool {
 func (g *gatherer) mayHaveExpired(v *table.Version) bool {
 	man := g.db.man
 	isRemovable := v.Expires != 0 && v.Rev <= man.FirstReadable()
-	if !isRemovable || g.db.usesOldRule(countsExpiredVersions) {
+	if !isRemovable {
 		return false
 	}
 	// ExpiryTime is the time that decides which keys have expired in the state at a revision.

@@ -58,7 +58,7 @@ func (g *gatherer) compare(s *sourceSnapshot) error {
 	}
 	s.setSharedCommits(shared, different, probablyDifferent)
 
-	if s.isAncestor() && !g.db.usesOldRule(comparesEachSourceAlone) {
+	if s.isAncestor() {
 		maps.Copy(g.evidence.ancestorStamps, commits)
 	}
 	return nil

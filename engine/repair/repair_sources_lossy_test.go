@@ -315,15 +315,8 @@ func TestOlderSourceAddsNoDoubt(t *testing.T) {
 		w.write(key)
 		w.save(w.path, w.truth)
 		w.remove(log.Dir)
-		old := w.copyOf(w.path)
 		if plan := w.repair(w.path, repair.Options{From: w.snapshots}); plan.LossN != 0 {
 			t.Errorf("plan = %s, want no loss", planText(plan))
-		}
-		for _, n := range []int64{2, 1} { // Release 1.3.0 asked for 1.
-			_, err := repair.InPlace(t.Context(), nil, old, repair.Options{From: w.snapshots, AcceptLoss: n})
-			if (err == nil) != (n == 1) {
-				t.Errorf("InPlace with AcceptLoss %d = %v", n, err)
-			}
 		}
 	}
 }

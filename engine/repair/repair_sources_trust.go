@@ -135,7 +135,7 @@ func (g *gatherer) assignRoles() {
 			continue
 		}
 		switch {
-		case s.rev() <= newestAncestor && !g.db.usesOldRule(usesSupersededSources):
+		case s.rev() <= newestAncestor:
 			s.isSuperseded = true
 		case s.mayBeAuthoritative && g.fitsLog(s):
 			s.isAuthoritative = true
@@ -151,9 +151,6 @@ func (g *gatherer) fitsLog(s *sourceSnapshot) bool { return g.log.fits(s.rev(), 
 // snapshot is of its replica. A replica that is ahead of MARK and of all other files does not
 // count, because the database may have been rolled back on purpose.
 func (g *gatherer) isFromReplica(s *sourceSnapshot) bool {
-	if g.db.usesOldRule(distrustsReplicas) {
-		return false
-	}
 	isAhead := g.db.hasMark && s.rev() > max(g.db.mark.Pos.Rev, g.db.tablesEnd, g.log.lastKept.Rev)
 	if isAhead || g.hasOwnInexactGap(s) {
 		return false
