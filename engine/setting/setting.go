@@ -4,9 +4,6 @@ package setting
 
 import (
 	"context"
-	"fmt"
-	"strconv"
-	"strings"
 
 	"kvsh/engine"
 )
@@ -54,8 +51,6 @@ const StoredFeedKeep = "3650d"
 // DefaultKeepSpan is DefaultKeep as a duration.
 const DefaultKeepSpan = 7 * day
 
-const tenYears = 10 * 365 * day
-
 // IsRaised reports whether a stored value of Keep is longer than the default by the user's choice.
 // Releases before 2.0 stored a user's ten years like FeedKeep, so that value does not count.
 func IsRaised(stored string) bool {
@@ -87,53 +82,33 @@ func Check(name, value string) (err error) {
 	return err
 }
 
-// Stored validates the value of a setting with Check, and returns the text to store for it.
-//
-// Only values of Keep are converted. Version 0.1.0 of kvsh must be able to read the text too, and
-// beyond the syntax of time.ParseDuration, it knows only the units d and w, after a single number
-// below 32768 (15 bits):
+// Stored validates the value of a setting with Check, and returns the text to store for it. That is
+// the value as it was typed, except for three values of Keep:
 //
 //	value     stored as
-//	7d        7d
-//	6mo       180d
-//	1w2d      216h0m0s
-//	FeedKeep  3650d
-//	10y       87600h0m0s, also if it is written as 3650d
+//	FeedKeep  StoredFeedKeep, which is 3650d
+//	3650d     10y, so that the user's choice is not mistaken for FeedKeep
 //	forever   the longest time.Duration, as text
 func Stored(name, value string) (string, error) {
 	if err := Check(name, value); err != nil || name != Keep {
 		return value, err
 	}
-	if value == FeedKeep {
+	switch value {
+	case FeedKeep:
 		return StoredFeedKeep, nil
-	}
-	keep, err := ParseKeep(value)
-	if err != nil {
-		return value, err
-	}
-
-	_, err = strconv.ParseUint(value[:len(value)-1], 10, 15)
-	isSingleNumber := err == nil
-	hasMonthsOrYears := strings.Contains(value, "mo") || strings.Contains(value, "y")
-	switch {
-	case keep == tenYears:
-		return keep.String(), nil
-	case hasMonthsOrYears && keep%day == 0 && keep/day < 1<<15:
-		return fmt.Sprintf("%dd", keep/day), nil
-	case hasMonthsOrYears, value == keepForever, !isSingleNumber && strings.ContainsAny(value, "dw"):
-		return keep.String(), nil
+	case StoredFeedKeep:
+		return "10y", nil
+	case keepForever:
+		return Forever.String(), nil
 	}
 	return value, nil
 }
 
-// Shown returns the text to show to the user for a stored value. It turns the stored forms of
-// "forever" and "10y" back into those words, and leaves all other values as they are stored.
+// Shown returns the text to show to the user for a stored value. It turns the stored form of
+// "forever" back into that word, and leaves all other values as they are stored.
 func Shown(name, stored string) string {
-	switch {
-	case name == Keep && stored == Forever.String():
+	if name == Keep && stored == Forever.String() {
 		return keepForever
-	case name == Keep && stored == tenYears.String():
-		return "10y"
 	}
 	return stored
 }

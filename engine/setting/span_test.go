@@ -3,8 +3,6 @@ package setting
 import (
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,18 +10,7 @@ import (
 	"kvsh/scripts/search"
 )
 
-// keepOf010 is how version 0.1.0 reads history.keep.
-func keepOf010(s string) (time.Duration, error) {
-	for unit, length := range map[string]time.Duration{"d": 24 * time.Hour, "w": 7 * 24 * time.Hour} {
-		if number, ok := strings.CutSuffix(s, unit); ok {
-			n, err := strconv.ParseUint(number, 10, 15)
-			return time.Duration(n) * length, err
-		}
-	}
-	return time.ParseDuration(s)
-}
-
-// A time span is read as it was meant or refused, and version 0.1.0 reads the same span from the files.
+// A time span is read as it was meant or refused.
 func TestSpans(t *testing.T) {
 	const day = 24 * time.Hour
 	for text, want := range map[string]time.Duration{
@@ -56,9 +43,6 @@ func TestSpans(t *testing.T) {
 		}
 		if err != nil {
 			continue
-		}
-		if old, err := keepOf010(stored); old != keep || err != nil {
-			t.Fatalf("%q is stored as %q, which version 0.1.0 reads as %v, %v, want %v", text, stored, old, err, keep)
 		}
 		if again, err := ParseKeep(Shown(Keep, stored)); again != keep || err != nil {
 			t.Fatalf("%q is shown as %q, which reads as %v, %v", text, Shown(Keep, stored), again, err)

@@ -111,9 +111,9 @@ func (c *Conn) thenStartArchive(ctx context.Context, writes Writes) Writes {
 }
 
 // HasFeedArchive reports whether the database in the directory at path has the history.keep of a
-// FeedArchive.
+// FeedArchive. It compares the spelling, because ten years that the user has chosen are the same
+// span without the limit on size.
 func HasFeedArchive(path string) bool {
 	man, err := readManifest(path)
-	feedKeep, _ := setting.Stored(setting.Keep, FeedArchive.keep()) // That value is valid.
-	return err == nil && man.Setting(setting.Keep, "") == feedKeep
+	return err == nil && man.Setting(setting.Keep, "") == setting.StoredFeedKeep
 }
