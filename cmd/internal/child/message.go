@@ -21,8 +21,8 @@ import (
 //	                    <--  reportExited
 //	orderLeave          -->
 //
-// The protocol may only be extended, because on macOS and FreeBSD a running kvsh 0.4.0 starts the
-// upgraded executable as its keeper.
+// The messages carry no version, because a keeper runs the same executable as its kvsh; see
+// startKeeper.
 
 // A message is an order or a report. It is encoded as follows:
 //
@@ -41,24 +41,22 @@ const headerSize = 5
 // A kind says what a message means, and how its value is used.
 type kind byte
 
-// The numbers of these constants are part of the protocol, so a new kind goes at the end.
 const (
-	orderStart   kind = iota // start a program
-	orderForward             // send the signal in value to the program, unless its process group has received it
-	orderStop                // the same, for a signal that stops the run
-	orderCleanUp             // after reportExited: terminate the processes that remain value milliseconds after the exit
-	orderLeave               // after reportExited: exit, and leave the remaining processes alone
-	orderKill                // kill all processes of the run
+	orderStart           kind = iota // start a program
+	orderForward                     // send the signal in value to the program, unless its process group has received it
+	orderStop                        // the same, for a signal that stops the run
+	orderTimeOut                     // send SIGTERM to all processes of the run at once, except its loggers
+	orderWait                        // after reportExited: wait for the remaining processes, but do not signal them
+	orderCleanUp                     // after reportExited: terminate the processes that remain value milliseconds after the exit
+	orderCleanUpAttached             // like orderCleanUp, but the processes that ignore SIGHUP no longer belong to the run
+	orderLeave                       // after reportExited: exit, and leave the remaining processes alone
+	orderKill                        // kill all processes of the run
 
 	reportStarted    // value is the process ID of the program
 	reportNotStarted // value is an errno
 	reportSignal     // the keeper itself has received the signal in value
 	reportExited     // the program has exited with the wait status in value, and left processes behind
 	reportEnded      // the run is over and its lock file is closed; value is the wait status of the program
-
-	orderWait            // after reportExited: wait for the remaining processes, but do not signal them
-	orderCleanUpAttached // like orderCleanUp, but the processes that ignore SIGHUP no longer belong to the run
-	orderTimeOut         // send SIGTERM to all processes of the run at once, except its loggers
 )
 
 // A launch is everything that a keeper needs to start a program.
