@@ -11,7 +11,6 @@ import (
 	"sync"
 	"syscall"
 
-	"kvsh/cmd/internal/execpath"
 	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/terminal"
 )
@@ -164,7 +163,7 @@ func (m *merger) close(ctx context.Context) (err error) {
 // goes on copying from the pipe to file.
 func handOverToCat(r *relay, file *os.File) {
 	r.catchUp()
-	path, findErr := execpath.Find("cat")
+	path, findErr := exec.LookPath("cat")
 	cat := &exec.Cmd{
 		Path:        path,
 		Args:        []string{"cat"},

@@ -15,7 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"kvsh/cmd/internal/execpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/terminal"
@@ -90,7 +89,7 @@ var errNoKeeper = errors.New("the process that supervises the program was killed
 
 // IsProgram reports whether a word that the user has typed names a program that kvsh would run.
 func IsProgram(word string) bool {
-	_, err := execpath.Find(word)
+	_, err := exec.LookPath(word)
 	return err == nil || errors.Is(err, exec.ErrDot)
 }
 
@@ -98,7 +97,7 @@ func IsProgram(word string) bool {
 func (c *Command) resolve() (path string, env []string, err error) {
 	path = c.Words[0]
 	if !strings.Contains(path, "/") {
-		path, err = execpath.Find(path)
+		path, err = exec.LookPath(path)
 	}
 	if errors.Is(err, exec.ErrDot) && !c.IsImplied {
 		err = nil
@@ -286,7 +285,7 @@ func startKeeper() (*keeperProcess, error) {
 	}
 	if err != nil {
 		// The executable cannot be located, as in a chroot without /proc. Look it up by its name.
-		self, err = execpath.Find(os.Args[0])
+		self, err = exec.LookPath(os.Args[0])
 	}
 	if err != nil {
 		return nil, err

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"time"
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/execpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
@@ -127,6 +127,9 @@ func FindRemote() string {
 			return path
 		}
 	}
-	path, _ := execpath.Find(remoteProgram)
+	path, err := exec.LookPath(remoteProgram)
+	if err != nil {
+		return "" // With exec.ErrDot, path depends on the working directory, and must not be run.
+	}
 	return path
 }

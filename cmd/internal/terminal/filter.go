@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 
-	"kvsh/cmd/internal/execpath"
 	"kvsh/cmd/internal/exit"
 )
 
@@ -88,7 +88,7 @@ func (t *Terminal) AllowScrolling() {
 	}
 	program, _, _ := strings.Cut(t.pager.filter.Command, " ")
 	if filepath.Base(program) == "less" {
-		_, err := execpath.Find(program)
+		_, err := exec.LookPath(program)
 		t.pager.mayScroll = err == nil
 	}
 }
