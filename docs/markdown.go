@@ -5,6 +5,9 @@ import (
 	"unicode"
 )
 
+// This file parses only the Markdown that the manual uses. A full parser such as goldmark allocates
+// its tables when the program starts, which would slow down every command.
+
 // Kind is the type of a Markdown block.
 type Kind int
 

@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// This file formats sizes, counts and durations for people. The library go-humanize would replace
+// little of it, and adds to the startup of every command.
+
 // HumanSize returns a number of bytes for people: "512 B", "1.2 KiB", "3.0 GiB".
 func HumanSize(n int64) string {
 	const units = "KMGTPE"

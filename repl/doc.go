@@ -11,5 +11,8 @@
 // results of completion reach that goroutine as a virtual key, keyWake. The screen is drawn when no
 // input is waiting.
 //
+// The library's own editor is not used. It misplaces the cursor after wide characters, and runs
+// pasted text without waiting for Enter. docs/design.md lists its other faults.
+//
 // Other programs should not use this package.
 package repl

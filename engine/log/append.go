@@ -2,6 +2,9 @@
 // appends records, reads them in order, and finds them in damaged segments. The file MARK says
 // where the committed records end, see [Mark].
 //
+// The library tidwall/wal only appends. The records and their readers are our own, because the
+// library has no checksums, and cannot recover from a torn write.
+//
 // Other programs should not use this package.
 package log
 

@@ -26,6 +26,7 @@ const keepForever = "forever"
 //   - a remainder in the syntax of time.ParseDuration, without a sign
 //
 // It returns engine.ErrInvalid for anything else, and for a span that is longer than Forever.
+// time.ParseDuration alone would not do, because its largest unit is the hour.
 func ParseSpan(text string) (time.Duration, error) {
 	bad := engine.Errorf(engine.ErrInvalid, "%q is not a time span like 12h or 7d, up to %dd", text, Forever/day)
 

@@ -14,6 +14,8 @@ import "slices"
 //
 //	{1, 2, 1, 2}  replace B with X
 //	{3, 3, 3, 4}  insert D
+//
+// The library go-udiff would save few lines, and adds to the startup of every command.
 
 // A hunk replaces a range of one sequence with a range of another. The ranges exclude their ends, and one may be empty.
 type hunk struct{ oldStart, oldEnd, newStart, newEnd int }

@@ -11,6 +11,9 @@ import (
 // This file scans the tokens of JSON text in place, without decoding them. The reader (reader.go)
 // builds on it to scan objects and arrays.
 //
+// A query reads a few fields from every value. This scanner validates a value and finds all of them
+// in one pass, which is faster than gjson, and far faster than decoding it with encoding/json.
+//
 // A function whose name ends in End takes the offset at which a token starts. It returns the offset
 // after the token, or -1 if the token is not valid. The expression c|0x20 converts an ASCII letter
 // to lower case.

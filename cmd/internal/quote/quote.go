@@ -47,7 +47,7 @@ func Bare(word string) string {
 // plainBytes are the bytes that have no special meaning in sh, at any place in a word.
 const plainBytes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:@%+,"
 
-// ForSh quotes a word for sh, if necessary.
+// ForSh quotes a word for sh, if necessary. The standard library has no such function.
 func ForSh(word string) string {
 	if word != "" && strings.Trim(word, plainBytes) == "" {
 		return word

@@ -12,7 +12,8 @@ import (
 
 // SetLocalZone sets the local time zone from TZ as the C library does. It handles the two cases
 // that package time does not: a POSIX rule, such as CET-1CEST,M3.5.0,M10.5.0/3, and a zone file
-// below TZDIR. Package time reads all other values itself, when a local time is first needed.
+// below TZDIR. With TZ=JST-9, for example, package time would silently use UTC. It reads all other
+// values itself, when a local time is first needed.
 func SetLocalZone() {
 	zone, dir := strings.TrimPrefix(os.Getenv("TZ"), ":"), os.Getenv("TZDIR")
 	// A rule has an offset, so a name without digits is not one.

@@ -8,6 +8,9 @@
 //	\*       the character after the backslash
 //
 // A byte that is not valid UTF-8 counts as one character.
+//
+// path.Match does not fit keys, because its * stops at a slash: user* would miss user/1. The
+// library gobwas/glob refuses a set of several ranges, such as [a-z0-9].
 package glob
 
 import (

@@ -15,7 +15,7 @@ func literal(pattern []byte) string {
 }
 
 // match reports whether text matches a Redis glob pattern, as in KEYS and SCAN. It follows Redis's
-// rules, whereas glob.Match follows the shell's:
+// rules, whereas glob.Match follows the shell's, and the * of path.Match stops at a slash:
 //
 //	pattern  matches
 //	*        any sequence of bytes

@@ -33,6 +33,8 @@ import (
 // The output of bash's export -p is in this format too, with declare -x in place of export. Only
 // lines that begin with one of those commands have $'…' decoded, because elsewhere it may be part
 // of a password.
+//
+// The library godotenv expands variables, so it would read the password pa$SWORD1 as pa.
 
 // An envReader imports a .env file, and counts the settings that the user should be told about.
 type envReader struct {

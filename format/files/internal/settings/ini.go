@@ -9,6 +9,8 @@ import (
 
 // This file reads INI files mostly as Python's configparser does. Other programs disagree about
 // some lines, so the reader also counts those lines and tells the user how it has read them.
+// The library ini.v1 refuses a value that begins with a backquote, and gives a name without a value
+// the value true.
 //
 // A codec.Job is one import. Its In is the input, Out takes the records, and Report collects the
 // assumptions for the user.

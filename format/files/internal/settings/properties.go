@@ -11,6 +11,9 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
+// This file reads Java's properties files. The library magiconair/properties garbles an emoji that
+// is escaped as a surrogate pair, and splits a line that is continued with CRLF.
+
 // propertyBlanks are the characters that java.util.Properties treats as white space.
 const propertyBlanks = " \t\f"
 

@@ -21,6 +21,9 @@ import (
 //	none                          "a\b"      "a\b"
 //
 // A field without escapes is a slice of the text, so most rows are split without copying.
+//
+// encoding/csv would change the data: it turns a quoted CRLF into LF, and skips empty rows. It also
+// refuses \".
 
 // A dialect describes how the fields of a table are separated, quoted and escaped.
 type dialect struct {
