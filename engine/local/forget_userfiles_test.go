@@ -34,14 +34,14 @@ func TestValuesGoIfAUserFileCannotMove(t *testing.T) {
 
 func TestForgetKeepsFilesNamedLikeOwnerProbes(t *testing.T) {
 	path := t.TempDir()
+	if err := engine.Set(t.Context(), openTest(t, path, Options{}), "k", nil); err != nil {
+		t.Fatal(err)
+	}
 	names := []string{".owner-ada", ".owner-contacts"}
 	for _, name := range names {
 		if err := os.WriteFile(filepath.Join(path, name), []byte("mine"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if err := engine.Set(t.Context(), openTest(t, path, Options{}), "k", nil); err != nil {
-		t.Fatal(err)
 	}
 
 	if err := Forget(t.Context(), path, "", []string{"k"}, Options{}); err != nil {

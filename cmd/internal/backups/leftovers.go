@@ -61,7 +61,7 @@ func findLeftovers(dir, name string) (paths []string, err error) {
 		}
 		path := ospath.Join(dir, e.Name())
 		if target, ok := abandonedTarget(path); ok {
-			// Releases up to 1.5.0 reserve the final name with an empty file before they rename.
+			// A killed save of releases up to 1.5.0 may have left an empty file with the final name.
 			if isFileUpTo(target, 0) && !slices.Contains(paths, target) {
 				paths = append(paths, target)
 			}
@@ -98,8 +98,7 @@ func abandonedTarget(path string) (target string, ok bool) {
 	// is a lock file, or if "snapshot save" has generated the final name.
 	looksRandom := strings.ContainsAny(tag, "abcdef")
 	isOurs := looksRandom || !isMissing(lock) || savedName(target) != ""
-	isInUse := IsLocked(lock) || IsLocked(path) // Early releases lock the file itself.
-	return target, isOurs && !isInUse
+	return target, isOurs && !IsLocked(lock)
 }
 
 // isAbandonedLock reports whether path is the lock file of a killed save, which holds at most a

@@ -32,9 +32,9 @@ for _, key in ipairs(ended) do
   end
 end
 redis.call('HSET', head, 'first', string.format('%.0f', first), 'trimmed', ARGV[2])
-local hasMore = #ended == 1000 -- if so, an earlier release could empty the set without changing lastChange
-redis.call('HSET', head, 'listed', not hasMore and redis.call('EXISTS', keys) == 1 and lastChange(head) or '')
+redis.call('HSET', head, 'listed', redis.call('EXISTS', keys) == 1 and lastChange(head) or '')
 recordEmptiness()
+local hasMore = #ended == 1000
 -- Redis 8 counts the garbage of scripts against maxmemory, so a full server would stay full. Not every server offers the function.
 if not hasMore then pcall(function() collectgarbage() end) end
 return hasMore and 1 or 0
