@@ -82,7 +82,7 @@ func (s Stamp) mayBeHeld() bool { return s.isSaturated() && s.counter() != 0 }
 // decades fits into the counter:
 //
 //	step    lag
-//	1       unknown, because older releases always use this step
+//	1       unknown, because the held stamps of older releases all have this step
 //	2       less than a minute
 //	4       1 minute
 //	4 + 64  2 minutes

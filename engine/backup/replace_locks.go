@@ -59,8 +59,8 @@ func (r *replacement) inheritModeAndLocks(ctx context.Context) (release func(), 
 }
 
 // moveRemainingLocks runs after the exchange. It gives the new database the lock files that could
-// not be linked, and any that version 0.1.0 has created without locking the folder. It reopens both
-// databases by their new names, because on some systems a vfs.Dir is only a path.
+// not be linked. It reopens both databases by their new names, because on some systems a vfs.Dir is
+// only a path.
 func (r *replacement) moveRemainingLocks(kept string, oldDir, freshDir vfs.File) {
 	from, err := manifest.ReopenRenamed(r.FS, kept, oldDir)
 	if err != nil {

@@ -323,8 +323,8 @@ func TestRestoreInPlaceYieldsToWriter(t *testing.T) {
 	}
 }
 
-// Version 0.1.0 creates lock files without locking their folder. The new database gets such a file
-// even if it appears just before the exchange.
+// The new database gets a lock file that was not linked before the exchange, as none is on a file
+// system without hard links. Here the file appears too late to be linked.
 func TestRestoreInPlaceKeepsLateLockFile(t *testing.T) {
 	_, path, snapshot := amendable(t)
 	early, late := filepath.Join(manifest.LocksDir, "early"), filepath.Join(manifest.LocksDir, "late")

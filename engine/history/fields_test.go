@@ -186,9 +186,8 @@ func TestRangeMergesInTurnKeepRenewedObject(t *testing.T) {
 	r.undo("lead", history.UndoOptions{Rev: 2, Merge: true}, `{"a":1,"b":1}`)
 }
 
-// Releases up to 1.8.0 read the first four words of a note, and recognize a merge by its last word.
-// The first two numbers are equal, which keeps their undo --again from skipping the range.
-func TestNoteOfRangeMergeSuitsEarlierReleases(t *testing.T) {
+// A note is stored data, so its format must not change by accident.
+func TestNoteOfRangeMerge(t *testing.T) {
 	r := newSharedRecord(t)
 	for _, value := range []string{`{"a":1}`, `{"a":2}`, `{"a":3}`, `{"a":3,"b":1}`} {
 		r.set("lead", value)

@@ -30,11 +30,10 @@ const (
 // Word 5 is never read. It makes the note differ from the previous note, because a load skips an
 // unchanged value. These suffixes may follow:
 const (
-	// mergeSuffix ends the note of a merge. Releases up to 0.5.0 ignore it.
+	// mergeSuffix ends the note of a merge.
 	mergeSuffix = " merge"
 
-	// rangeMark precedes mergeSuffix for a merge of a range. Releases up to 1.8.0 ignore it, and
-	// read the note as a merge of the author of upTo.
+	// rangeMark precedes mergeSuffix for a merge of a range.
 	rangeMark = " range"
 )
 
@@ -78,10 +77,7 @@ func (n undoNote) undoesCompletely(rev engine.Rev) bool {
 }
 
 // scopeWord encodes the scope as a revision that is less than, equal to or greater than upTo.
-//
-// Earlier releases take the revisions in (word, upTo] to be undone completely, so that range is
-// empty for a partial undo. Releases up to 1.7.0 do not know scopeSomeKeys, but read it correctly:
-// Again skips no revision, and the undo does not count as an undo of one author.
+// The revisions in (word, upTo] are undone completely, so that range is empty for a partial undo.
 func (n undoNote) scopeWord() engine.Rev {
 	switch n.scope {
 	case scopeOneAuthor:

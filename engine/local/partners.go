@@ -21,9 +21,8 @@ import (
 // outside the transactions. Each partner has its own JSON file, so syncs with different partners
 // need no lock.
 //
-// The files are in manifest.LocksDir, because the check command of older releases warns about
-// unknown names elsewhere. They cannot have a folder of their own there: a replacement of the
-// database makes a hard link to each entry, which is impossible for a folder.
+// The files are in manifest.LocksDir. They cannot have a folder of their own there: a replacement
+// of the database makes a hard link to each entry, which is impossible for a folder.
 const (
 	partnerPrefix = ".partner-"
 	partnerExt    = ".json"

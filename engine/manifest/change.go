@@ -192,7 +192,7 @@ func (m *Manifest) TrimHistory(seen *Manifest, cut HistoryCut) {
 	}
 
 	// Storing the erasures again drops those that lie before the kept history. Do that even if cut
-	// was ignored, because a repair or an older release may have removed history too.
+	// was ignored, because a repair may have removed history too.
 	m.SetErasures(m.Erasures())
 }
 

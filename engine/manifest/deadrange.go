@@ -10,8 +10,7 @@ import (
 // remembers one range that is known to hold no live key, and scans skip it.
 //
 // The range is valid only for the tables in which it was found. It is therefore stored with a
-// checksum of the list of tables, and is ignored if that checksum no longer matches. That also
-// makes it safe for version 0.1.0, which changes the tables but copies the setting unchanged.
+// checksum of the list of tables, and is ignored if that checksum no longer matches.
 
 // settingDeadRange is the hidden setting that holds the checksum, followed by the DeadRange.
 const settingDeadRange = "gap"

@@ -22,8 +22,8 @@ import (
 //	exact merge     (3, 4, 7) (7, 7, 9)
 //	inexact merge   (3, 7, 9)
 
-// settingErased is a hidden setting with a line for each engine.Erasure. Older releases preserve
-// it, but do not add to it.
+// settingErased is a hidden setting with a line for each engine.Erasure. It lacks what releases up
+// to 0.4.0 have erased.
 const (
 	settingErased = "erased"
 	erasureFormat = "%q %q %d %d %d\n"

@@ -8,7 +8,6 @@ import (
 )
 
 // settingRepairSources is a hidden setting with a word for each RepairSource of the last repair.
-// Older releases preserve it unchanged.
 const (
 	settingRepairSources = "repair.sources"
 	repairSourceFormat   = "%d.%d.%t"

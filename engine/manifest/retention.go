@@ -13,8 +13,6 @@ import (
 //	passed  which time has certainly passed, so that a wrong clock erases nothing early
 //	purged  which expired values may be erased from states that are still kept
 //	upkeep  what maintenance has done, and whether more is due
-//
-// Older releases, including 0.1.0, preserve the settings that they do not know.
 
 // settingPassed holds the fields of an engine.Passed, for the commits that are in the tables.
 const settingPassed = "passed"

@@ -68,8 +68,8 @@ func (got inflation) agreesWith(standard inflation) bool {
 	return bytes.HasPrefix(got.content, standard.content)
 }
 
-// Earlier releases decode with the standard library. A snapshot must read alike in all of them, and
-// a salvage must find the same ends of runs, and no less of a run that is cut off.
+// The standard library defines what a run means. Our decoder must read a snapshot alike, and a
+// salvage must find the same ends of runs, and no less of a run that is cut off.
 func TestDecodersAgree(t *testing.T) {
 	levels := []int{flate.BestSpeed, flate.BestSpeed, flate.DefaultCompression, flate.HuffmanOnly, flate.NoCompression}
 	search.Rounds(t, testenv.SizeFor(t, 40, 400), func(t *testing.T, r *rand.Rand) {

@@ -38,8 +38,8 @@ import (
 // detects accidents.
 const metadataType = "kvsh-snapshot-v1"
 
-// The metadata continues in a second stanza, because release 0.3.0 accepts no further arguments in
-// the first. Its arguments are the fields of a manifest.Provenance, and their CRC:
+// The metadata continues in a second stanza. Its arguments are the fields of a manifest.Provenance,
+// and their CRC:
 //
 //	-> kvsh-provenance-v1 LOCATION RESTORED SETTINGS CRC
 const provenanceType = "kvsh-provenance-v1"

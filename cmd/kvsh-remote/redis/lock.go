@@ -37,7 +37,7 @@ func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n
 	return b.lock(ctx, b.forWrites(), candidates, n, holder, d)
 }
 
-// lock runs lock.lua, which takes, renews or releases up to n of the candidates' locks. It returns
+// lock runs lock.lua, which takes, renews or frees up to n of the candidates' locks. It returns
 // the holder of each lock afterwards, or "" for a free lock.
 func (b *backend) lock(ctx context.Context, p *pipeline, candidates []locks.Candidate, n int, holder string, d time.Duration,
 ) (holders []string, err error) {

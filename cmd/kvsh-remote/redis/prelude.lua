@@ -44,8 +44,8 @@ local function tooFewReplicas(acks)
 end
 
 -- Returns a text that identifies the last commit or trim. Nothing else changes the sorted set of keys. A commit or trim that
--- leaves the set in place stores this text in the head's field "listed". Releases up to 0.4.0 never update that field, and they
--- can remove the set of an empty database.
+-- leaves the set in place stores this text in the head's field "listed". Releases up to 0.4.0 did not write that field,
+-- and may have left an empty database without the set.
 local function lastChange(head)
   local h = redis.call('HMGET', head, 'rev', 'trimmed')
   return (h[1] or '') .. ' ' .. (h[2] or '')

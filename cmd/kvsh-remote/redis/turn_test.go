@@ -101,7 +101,7 @@ func TestWhoWaitsForATurn(t *testing.T) {
 		"running":            {want: statusWaiting},
 		"expired":            {age: 2 * time.Hour, want: statusCommitted},
 		"the clock set back": {age: -time.Hour, want: statusCommitted},
-		"ignored by 1.1.0":   {laterCommits: 1, want: statusCommitted},
+		"of an old revision": {laterCommits: 1, want: statusCommitted},
 		"without TIME":       {user: "clockless@", want: statusCommitted},
 	} {
 		b := openBackend(t, c.user+server.Addr())

@@ -33,9 +33,9 @@ type Progress struct {
 
 func (p Progress) hasPartial() bool { return p.partial.Rev != 0 }
 
-// maxCatchUp limits the work that Advance takes on if the digest is missing, or if an older release
-// has left it behind. If the tables with newer changes hold more versions than this, Advance does
-// not begin, and the database gets its digest from a compaction.
+// maxCatchUp limits the work that Advance takes on if the digest is missing, or is far behind. If
+// the tables with newer changes hold more versions than this, Advance does not begin, and the
+// database gets its digest from a compaction.
 const maxCatchUp = 1 << 20
 
 var errDeadline = errors.New("the digest is out of time")

@@ -12,10 +12,10 @@
 //     keys, and normally spends at most 50 ms for every 1,024 versions. It stores unfinished work
 //     as digest.next, and later commits continue that work for 50 ms each.
 //   - The commands restore, receive, forget, repair and compact compute the digest from all keys.
-//   - A flush that meets damage, or a flush by an older release, leaves the digest at its revision.
-//     The next flush catches up, unless that means reading more than 1,048,576 flushed versions.
-//   - A restore, forget or repair by an older release changes the copy ID, so the digest is
-//     ignored.
+//   - A flush that meets damage leaves the digest at its revision. The next flush catches up, unless
+//     that means reading more than 1,048,576 flushed versions.
+//   - A database that releases up to 1.3.0 wrote last has no digest, or one that is behind or has
+//     another copy ID. A digest with another copy ID is ignored.
 //   - On a full disk, compact drops the digest if MANIFEST has no room to grow.
 //
 // A digest that is behind is still true of its revision. It can show that a repair has lost keys,

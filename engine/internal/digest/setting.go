@@ -16,10 +16,9 @@ import (
 //	digest       COPY REV KEYS SUM
 //	digest.next  COPY REV LATER-REV KEYS SUM "RESUME-KEY"
 //
-// COPY is the ID of this copy of the database. Older releases preserve both settings without
-// updating them, so the settings are validated when they are read. They stay true after a flush or
-// a merge by such a release, because they name their revisions. Whatever changes a past state also
-// changes the copy ID, which invalidates them.
+// COPY is the ID of this copy of the database. The settings are validated when they are read. They
+// stay true after a flush or a merge that does not update them, because they name their revisions.
+// Whatever changes a past state also changes the copy ID, which invalidates them.
 
 const (
 	settingDigest = "digest"
