@@ -134,7 +134,7 @@ func (in *Input) expectsDroppedFields() bool {
 // partialResponse returns the warning with which the response of an API says clearly that it is
 // partial or has failed, if that keeps --delete from deleting.
 func (in *Input) partialResponse() (warning files.Warning, ok bool) {
-	for _, w := range in.records.TypedWarnings {
+	for _, w := range in.records.Warnings {
 		if in.o.Delete && w.Kind == files.IncompleteResponse && !w.IsAmbiguous {
 			return w, true
 		}

@@ -106,7 +106,7 @@ func TestEnvWarnsUnlikeDotenv(t *testing.T) {
 				t.Errorf("import of %s = %v", value, err)
 			}
 		}
-		got := strings.Join(m.Warnings, "\n")
+		got := strings.Join(filetest.Texts(m.Warnings), "\n")
 		if strings.Contains(got, "value of PW,") != warns || strings.Contains(got, "k9") {
 			t.Errorf("import of %s warns %q, want a warning without the value: %v", value, got, warns)
 		}
