@@ -105,39 +105,26 @@ func randomClocks(r *rand.Rand) (clocks []float64, now float64) {
 	return clocks, now
 }
 
-// A search has the same result without the commits that it does not need. So have the deprecated types.
+// A search has the same result without the commits that it does not need.
 func TestRevFinderNeeds(t *testing.T) {
 	skipped := 0
 	search.Rounds(t, 2000, func(t *testing.T, r *rand.Rand) {
 		clocks, end := randomClocks(r)
 		stamps, at, now := stampsAt(0, clocks...), hour(r.Float64()*end), hour(end+1)
 		finder := NewRevFinder(at, now, 1, stamps[0])
-		timeline := NewTimeline(at, now, 1, stamps[0], "")
-		timeSearch := TimeSearch{At: at, Now: now, Begin: stamps[0]}
-		timeSearch.Add(1, stamps[0])
 		for from := 0; from < len(stamps)-1; {
 			to := min(from+1+r.IntN(10), len(stamps)-1)
-			needs := finder.Needs(stamps[to])
-			if timeline.Needs(stamps[to], 0) != needs || timeSearch.Needs(stamps[from], stamps[to]) != needs {
-				t.Fatalf("clocks %v at %v: the deprecated types need other commits", clocks, at)
-			}
-			if !needs {
+			if !finder.Needs(stamps[to]) {
 				skipped += to - 1 - from
 				from = to - 1
 			}
 			for ; from < to; from++ {
 				finder.Add(Rev(from+2), stamps[from+1])
-				timeline.Add(Rev(from+2), stamps[from+1])
-				timeSearch.Add(Rev(from+2), stamps[from+1])
 			}
 		}
 		all := finderOf(stamps, at, now)
 		if got, want := describe(finder), describe(all); got != want {
 			t.Fatalf("clocks %v at %v: got %s, with all commits %s", clocks, at, got, want)
-		}
-		want := all.Find(t.Context())
-		if got, err := timeline.Find(t.Context()); got != want || timeSearch.Found != want || err != nil {
-			t.Fatalf("clocks %v at %v: Timeline finds %d, %v, and TimeSearch %d, want %d", clocks, at, got, err, timeSearch.Found, want)
 		}
 	})
 	if skipped == 0 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/setting"
 	"kvsh/scripts/search"
@@ -89,7 +90,7 @@ func TestLawEraseExpired(t *testing.T) {
 		}
 		compact()
 		err = db.View(t.Context(), func(tx engine.Tx) error {
-			e, err := tx.(PastTx).VersionAt("", "session", tx.Rev())
+			e, err := tx.(history.Tx).VersionAt("", "session", tx.Rev())
 			if err == nil && e.Rev != 0 {
 				err = fmt.Errorf("its version is still there: %+v", e)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/history"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
@@ -186,7 +187,7 @@ func TestUndoOnEarlyHandle(t *testing.T) {
 	for _, value := range []string{"old", "new"} {
 		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
 	}
-	if _, err := Undo(t.Context(), early, UndoOptions{}); err != nil {
+	if _, err := history.Undo(t.Context(), early, history.UndoOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if state, _, err := fixture.Dump(db, engine.Newest); err != nil || state[fixture.UserKey("k")].Value != "old" {

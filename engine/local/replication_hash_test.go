@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/engine/internal/fixture"
 )
 
@@ -23,7 +24,7 @@ func TestCheckHash(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	encode := func(rev engine.Rev, at int64, sum Digest) []byte {
+	encode := func(rev engine.Rev, at int64, sum history.Digest) []byte {
 		const senderID = 7
 		return append(encodeUint64s(senderID, uint64(rev), uint64(at)), sum[:]...)
 	}
@@ -37,11 +38,11 @@ func TestCheckHash(t *testing.T) {
 	}{
 		{name: "the sender lacks the state"},
 		{name: "too short", content: encode(2, at, sum)[1:], want: ErrStream},
-		{name: "the copy lacks the state", content: encode(1, at, Digest{})},
-		{name: "an earlier time", content: encode(2, at-1, Digest{})},
-		{name: "other contents", content: encode(2, at, Digest{}), want: ErrNewCopy},
+		{name: "the copy lacks the state", content: encode(1, at, history.Digest{})},
+		{name: "an earlier time", content: encode(2, at-1, history.Digest{})},
+		{name: "other contents", content: encode(2, at, history.Digest{}), want: ErrNewCopy},
 		{name: "equal", content: encode(2, at, sum), isRecorded: true},
-		{name: "compared before", content: encode(2, at, Digest{}), isRecorded: true},
+		{name: "compared before", content: encode(2, at, history.Digest{}), isRecorded: true},
 	} {
 		err := a.checkHash(ctx, test.content)
 		isRecorded := db.writer.man.Setting(settingCompared, "") != ""

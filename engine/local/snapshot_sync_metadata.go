@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/engine/syncer"
 	"kvsh/engine/table"
 )
@@ -55,7 +56,7 @@ func (c *txCore) newSyncMetadataUpdater(ctx context.Context) *syncMetadataUpdate
 // the revision and the stamp, by which a repair recognizes the commit. The keys of successive calls
 // must ascend.
 func (u *syncMetadataUpdater) update(v *table.Version) (_ *table.Version, isChanged bool, _ error) {
-	if u.isDone || !bytes.HasPrefix(v.Key, []byte(SyncFamily+"\x00")) {
+	if u.isDone || !bytes.HasPrefix(v.Key, []byte(history.SyncFamily+"\x00")) {
 		return v, false, nil
 	}
 

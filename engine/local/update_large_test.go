@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/engine/internal/fixture"
 )
 
@@ -51,24 +52,24 @@ func TestUpdateLarge(t *testing.T) {
 func TestLargeUndoBesideUnrelatedWrite(t *testing.T) {
 	first := engine.Rev(1)
 	for _, c := range []struct {
-		o    UndoOptions
+		o    history.UndoOptions
 		want fixture.State
 	}{
-		{UndoOptions{}, fixture.State{"\x00a": {Value: "1"}, "\x00b": {Value: "other"}}},
-		{UndoOptions{Author: "job", To: &first}, fixture.State{"\x00a": {Value: "1"}, "\x00b": {Value: "other"}}},
-		{UndoOptions{To: &first}, fixture.State{"\x00a": {Value: "1"}}},
+		{history.UndoOptions{}, fixture.State{"\x00a": {Value: "1"}, "\x00b": {Value: "other"}}},
+		{history.UndoOptions{Author: "job", To: &first}, fixture.State{"\x00a": {Value: "1"}, "\x00b": {Value: "other"}}},
+		{history.UndoOptions{To: &first}, fixture.State{"\x00a": {Value: "1"}}},
 	} {
 		db := openTest(t, filepath.Join(fixture.Dir(t), "a.kv"), Options{Author: "job"})
 		fixture.MustUpdate(t, db, map[string]*fixture.Cell{"\x00a": {Value: "1"}})
 		fixture.MustUpdate(t, db, map[string]*fixture.Cell{"\x00a": {Value: "2"}})
 		hasWritten := false
-		c.o.Each = func(string, Difference) {
+		c.o.Each = func(string, history.Difference) {
 			if !hasWritten {
 				hasWritten = true
 				fixture.MustUpdate(t, db, map[string]*fixture.Cell{"\x00b": {Value: "other"}})
 			}
 		}
-		if _, err := Undo(t.Context(), onlyLoads{db}, c.o); err != nil {
+		if _, err := history.Undo(t.Context(), onlyLoads{db}, c.o); err != nil {
 			t.Fatal(err)
 		}
 		got, err := dumpWithoutNote(db, engine.Newest)

@@ -281,20 +281,6 @@ func TestMisplacedSegmentIsNoLeftover(t *testing.T) {
 	l.checkNothingDisowned("after two writes")
 }
 
-// ClearHistory finds the end of the log itself. It moves a segment past that end, and keeps a misplaced one.
-func TestClearHistory(t *testing.T) {
-	l := withMisplacedSegment(t)
-	l.must(os.WriteFile(filepath.Join(l.dir, log.HistoryDir, log.SegmentName(99)), []byte("newer"), 0o600))
-	dir := vfs.At(vfs.OS, l.dir)
-	man, _, err := manifest.ReadBoth(dir)
-	l.must(err)
-
-	l.must(recovery.ClearHistory(dir, man, l.clock.Now(), func(engine.Notice) {}))
-	if got, err := log.ListHistory(dir); err != nil || !slices.Equal(got, []engine.Rev{1}) {
-		t.Errorf("after ClearHistory, history/ has the segments %v, %v, want only 1", got, err)
-	}
-}
-
 func TestLeftovers(t *testing.T) {
 	l := newLedger(t, search.Rand(t))
 	l.must(l.with(func(db *local.DB) error {

@@ -81,10 +81,7 @@ func SampleFor[T any](t testing.TB, cases []T, row int) []T {
 	if !IsQuick(t) {
 		return cases
 	}
-	return everyFourth(cases, row)
-}
 
-func everyFourth[T any](cases []T, row int) []T {
 	step := min(4, len(cases))
 	var sample []T
 	for i, c := range cases {
