@@ -12,18 +12,16 @@ func TestNothingToUndoNamesTheReason(t *testing.T) {
 	someKeys := []history.ChangedKey{{Key: "k"}}
 	for _, c := range []struct {
 		options history.UndoOptions
-		report  history.UndoReport
 		result  history.UndoResult
 		want    string
 	}{
 		{
 			options: history.UndoOptions{Again: true},
-			report:  history.UndoReport{Erased: someKeys},
-			result:  history.UndoResult{After: 2, UpTo: 3},
+			result:  history.UndoResult{After: 2, UpTo: 3, Erased: someKeys},
 			want:    "nothing to undo in any other key of rev 3",
 		},
-		{report: history.UndoReport{Erased: someKeys}, want: "nothing to undo in any other key"},
-		{report: history.UndoReport{Kept: someKeys}, want: "nothing to undo in any other key"},
+		{result: history.UndoResult{Erased: someKeys}, want: "nothing to undo in any other key"},
+		{result: history.UndoResult{Kept: someKeys}, want: "nothing to undo in any other key"},
 		{
 			options: history.UndoOptions{Author: "ann", Rev: 2},
 			want:    `nothing to undo: found no transaction by "ann" in that range`,
@@ -40,7 +38,6 @@ func TestNothingToUndoNamesTheReason(t *testing.T) {
 		},
 	} {
 		r := undoRequest{UndoOptions: c.options}
-		r.Report = &c.report
 		err := nothingToUndo(nil, &r, &c.result)
 		got, ok := errors.AsType[*exit.Error](err)
 		if !ok || got.Code != exit.No || got.Msg != c.want {

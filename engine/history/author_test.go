@@ -132,18 +132,20 @@ func (m *authorModel) commit(author string, writes map[[2]string]modelWrite) {
 }
 
 // undo runs Undo, which must give each key the version that target returns.
-func (m *authorModel) undo(runner string, o history.UndoOptions, target func(name [2]string) int) {
+func (m *authorModel) undo(runner string, o history.UndoOptions, target func(name [2]string) int) history.UndoResult {
 	writes := make(map[[2]string]modelWrite)
 	for _, name := range m.names {
 		if i := target(name); m.writes[name][i].value != m.current(name) {
 			writes[name] = modelWrite{value: m.writes[name][i].value, isUndo: true, restores: i}
 		}
 	}
-	if _, err := history.Undo(m.t.Context(), m.stores[runner], o); err != nil {
+	result, err := history.Undo(m.t.Context(), m.stores[runner], o)
+	if err != nil {
 		m.t.Fatal(err)
 	}
 	m.reverted += len(writes)
 	m.record(runner, writes)
+	return result
 }
 
 // undoRecent goes back a few revisions. After an undo, that is a redo.
@@ -153,14 +155,14 @@ func (m *authorModel) undoRecent(runner string) {
 }
 
 func (m *authorModel) undoAuthor(runner, author string) {
-	o := history.UndoOptions{Author: author, Report: &history.UndoReport{}}
+	o := history.UndoOptions{Author: author}
 	since := engine.Rev(0)
 	if m.r.IntN(2) == 0 {
 		since = engine.Rev(m.r.IntN(int(m.newest) + 1))
 		o.To = &since
 	}
 	var want, got, wantDeleted, gotDeleted [][2]string
-	m.undo(runner, o, func(name [2]string) int {
+	result := m.undo(runner, o, func(name [2]string) int {
 		target, remains := undoInModel(m.writes[name], author, since, m.newest)
 		if remains && m.writes[name][target].value == "" && m.current(name) != "" {
 			wantDeleted = append(wantDeleted, name)
@@ -169,10 +171,10 @@ func (m *authorModel) undoAuthor(runner, author string) {
 		}
 		return target
 	})
-	for _, k := range o.Report.Kept {
+	for _, k := range result.Kept {
 		got = append(got, [2]string{k.Family, k.Key})
 	}
-	for _, k := range o.Report.Deleted {
+	for _, k := range result.Deleted {
 		gotDeleted = append(gotDeleted, [2]string{k.Family, k.Key})
 	}
 	if !slices.Equal(gotDeleted, wantDeleted) {

@@ -29,9 +29,8 @@ func TestUndoLeavesErasedKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer reopened.Close()
-	var report history.UndoReport
-	result, err := history.Undo(ctx, reopened, history.UndoOptions{Report: &report})
-	if err != nil || result.Keys != 0 || len(report.Erased) != 1 {
-		t.Errorf("Undo = %+v, %v, with erased keys %v, want k to be left alone", result, err, report.Erased)
+	result, err := history.Undo(ctx, reopened, history.UndoOptions{})
+	if err != nil || result.Keys != 0 || len(result.Erased) != 1 {
+		t.Errorf("Undo = %+v, %v, want k to be left alone", result, err)
 	}
 }

@@ -62,10 +62,11 @@ func (r *sharedRecord) set(author, value string) {
 }
 
 // undo runs an undo as runner, and checks the value that it leaves.
-func (r *sharedRecord) undo(runner string, o history.UndoOptions, want string) (report history.UndoReport) {
+func (r *sharedRecord) undo(runner string, o history.UndoOptions, want string) history.UndoResult {
 	r.t.Helper()
-	o.Format, o.Report = change.JSON{}, &report
-	if _, err := history.Undo(r.t.Context(), r.as(runner), o); err != nil {
+	o.Format = change.JSON{}
+	report, err := history.Undo(r.t.Context(), r.as(runner), o)
+	if err != nil {
 		r.t.Fatal(err)
 	}
 	got, err := engine.Get(r.t.Context(), r.as(runner), recordKey)
@@ -76,7 +77,7 @@ func (r *sharedRecord) undo(runner string, o history.UndoOptions, want string) (
 }
 
 // merge undoes an author by field. wantKept has the paths that the report must name, such as ".port", or "." for the whole value.
-func (r *sharedRecord) merge(author, want string, wantKept ...string) history.UndoReport {
+func (r *sharedRecord) merge(author, want string, wantKept ...string) history.UndoResult {
 	r.t.Helper()
 	report := r.undo("lead", history.UndoOptions{Author: author, Merge: true}, want)
 	var kept []string

@@ -28,7 +28,7 @@ type UndoOptions struct {
 	// Author reverts all revisions that this author wrote here, as far back as To or the history
 	// reaches, or in the range of Rev. It cannot be combined with the other ways to choose
 	// revisions. What someone else has written to a key since stays, whatever Force says, unless it
-	// was undone. So do the author's own writes after the range. UndoReport.Kept names each key in
+	// was undone. So do the author's own writes after the range. UndoResult.Kept names each key in
 	// which a write of the author may therefore remain.
 	Author string
 
@@ -61,7 +61,7 @@ type UndoOptions struct {
 	// has put it back as the reverted revisions left it.
 	Force bool
 
-	// KeepChanged leaves the keys that later revisions have changed, lists them in UndoReport.Kept,
+	// KeepChanged leaves the keys that later revisions have changed, lists them in UndoResult.Kept,
 	// and reverts the rest. Force overrides it.
 	KeepChanged bool
 
@@ -73,9 +73,6 @@ type UndoOptions struct {
 	// Each again for all keys. Old is the present entry, and New is the entry that replaces it.
 	// Each must not call the store.
 	Each func(family string, d Difference)
-
-	// Report, if not nil, receives the details of the Undo, even if its transaction fails.
-	Report *UndoReport
 }
 
 // check returns an error if Merge or Through lacks an option that it depends on.
@@ -91,8 +88,21 @@ func (o *UndoOptions) check() error {
 	return nil
 }
 
-// An UndoReport has the details of an Undo that a user may not expect.
-type UndoReport struct {
+// An UndoResult says what Undo did, or would do. If the transaction of an Undo fails, the result
+// has what Undo had found until then.
+type UndoResult struct {
+	// Rev is the revision of the commit. If nothing was written, it is the revision that was read.
+	// It is 0 for DryRun.
+	Rev engine.Rev
+
+	// Undo reverted the revisions in the range (After, UpTo]. For Last and Author, only those in
+	// Revs count.
+	After engine.Rev
+	UpTo  engine.Rev
+
+	// Keys is the number of keys written. If it is 0, there was no commit.
+	Keys int64
+
 	// Revs has the revisions that Last, Again, Redo or Author chose, newest first.
 	Revs []engine.Rev
 
@@ -131,21 +141,6 @@ type UndoReport struct {
 
 	// MergeMayHelp means that Merge is not set, and might revert more.
 	MergeMayHelp bool
-}
-
-// An UndoResult says what Undo did, or would do.
-type UndoResult struct {
-	// Rev is the revision of the commit. If nothing was written, it is the revision that was read.
-	// It is 0 for DryRun.
-	Rev engine.Rev
-
-	// Undo reverted the revisions in the range (After, UpTo]. For Last and Author, only those in
-	// UndoReport.Revs count.
-	After engine.Rev
-	UpTo  engine.Rev
-
-	// Keys is the number of keys written. If it is 0, there was no commit.
-	Keys int64
 }
 
 // A ChangedError lists keys that cannot be reverted because later revisions have changed

@@ -40,7 +40,6 @@ func (m *authorModel) writeUnique(author string) {
 func (m *authorModel) randomRange() (o history.UndoOptions, isSelected func(name [2]string) bool) {
 	o.Through = m.newest - engine.Rev(m.r.IntN(int(min(m.newest, 6))))
 	o.Rev = o.Through - engine.Rev(m.r.IntN(int(min(o.Through, 5))))
-	o.Report = &history.UndoReport{}
 	if m.r.IntN(2) == 0 {
 		return o, func([2]string) bool { return true }
 	}
@@ -73,9 +72,9 @@ func (m *authorModel) undoRange(runner string) {
 		m.t.Fatalf("Undo(%d..%d) = %v, want these changed: %v; versions: %v", o.Rev, o.Through, err, changed, m.writes)
 	}
 	o.KeepChanged = changed != nil
-	m.undo(runner, o, func(name [2]string) int { return targets[name] })
-	if !slices.Equal(o.Report.Kept, changed) {
-		m.t.Fatalf("Undo(%d..%d) keeps %v, want %v; versions: %v", o.Rev, o.Through, o.Report.Kept, changed, m.writes)
+	result := m.undo(runner, o, func(name [2]string) int { return targets[name] })
+	if !slices.Equal(result.Kept, changed) {
+		m.t.Fatalf("Undo(%d..%d) keeps %v, want %v; versions: %v", o.Rev, o.Through, result.Kept, changed, m.writes)
 	}
 	m.named += len(changed)
 }

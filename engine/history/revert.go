@@ -54,7 +54,7 @@ func (u *undo) revertKey(tx Tx, family, key string) (*engine.Write, error) {
 		if u.opts.Merge {
 			return u.revertByLineage(tx, family, key)
 		}
-		u.report.MergeMayHelp = true
+		u.result.MergeMayHelp = true
 	}
 
 	if newest.Rev > u.result.UpTo {
@@ -89,7 +89,7 @@ func (u *undo) revertRewritten(tx Tx, family, key string, before, newest *engine
 		if u.opts.Merge {
 			return u.revertByLineage(tx, family, key)
 		}
-		u.report.MergeMayHelp = true
+		u.result.MergeMayHelp = true
 	}
 	u.recordConflict(family, key, newest.Rev)
 	return nil, nil
@@ -156,7 +156,7 @@ func (u *undo) restore(now time.Time, family, key string, before, newest engine.
 // ChangedError.
 func (u *undo) recordConflict(family, key string, rev engine.Rev) {
 	if u.opts.KeepChanged || u.opts.Merge {
-		u.report.Kept = append(u.report.Kept, ChangedKey{family, key, rev})
+		u.result.Kept = append(u.result.Kept, ChangedKey{family, key, rev})
 		return
 	}
 	u.conflicts.Total++

@@ -34,7 +34,7 @@ var undoMutants = []mutant{
 	},
 	{
 		name: "undo: keep names the keys", promise: "no key is kept in silence", file: "engine/history/revert.go",
-		old: "u.report.Kept = append(u.report.Kept, ChangedKey{family, key, rev})", new: "_ = rev",
+		old: "u.result.Kept = append(u.result.Kept, ChangedKey{family, key, rev})", new: "_ = rev",
 		tests: "^TestLawUndoOfRanges$",
 	},
 	{
