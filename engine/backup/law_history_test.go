@@ -1,13 +1,10 @@
 package backup_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -225,11 +222,9 @@ func (l *life) checkCutAnywhere(file backup.Info) {
 	must(t, err)
 	at := first + engine.Rev(l.r.Uint64N(uint64(file.Rev-first)+1))
 
-	var cut bytes.Buffer
-	_, err = db.WriteSnapshotWithHistoryAt(ctx, at, func(backup.Info) (io.Writer, error) { return &cut, nil })
-	must(t, err)
 	path, target := filepath.Join(t.TempDir(), "cut.kvs"), filepath.Join(fixture.Dir(t), "cut.kv")
-	must(t, os.WriteFile(path, cut.Bytes(), 0o600))
+	_, err = db.SaveSnapshot(ctx, at, local.SnapshotOptions{Path: path, History: true})
+	must(t, err)
 	_, err = backup.Restore(ctx, path, target, optionsOf(l.options))
 	must(t, err)
 

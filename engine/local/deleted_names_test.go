@@ -86,26 +86,26 @@ func TestDeadRangeSurvivesCompactButNotForget(t *testing.T) {
 
 // snapshotBytes returns a snapshot of the newest state. edit may change its options before it is
 // written.
-func snapshotBytes(t *testing.T, db *DB, kind snapshotKind, edit func(*table.Options)) []byte {
+func snapshotBytes(t *testing.T, db *DB, kind SnapshotOptions, edit func(*table.Options)) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	err := db.snapshot(t.Context(), noPath, engine.Newest, kind, func(o table.Options, fill func(*table.Writer) error) error {
+	err := db.snapshot(t.Context(), engine.Newest, kind, func(o table.Options, fill func(*table.Writer) error) error {
 		edit(&o)
 		_, err := backup.WriteStream(o, func(backup.Info) (io.Writer, error) { return &out, nil }, fill)
 		return err
 	})
 	if err != nil {
-		t.Fatalf("snapshot of kind %d: %v", kind, err)
+		t.Fatalf("snapshot of kind %+v: %v", kind, err)
 	}
 	return out.Bytes()
 }
 
 func TestSnapshotSettingsNameNoDeletedKey(t *testing.T) {
 	db := openWithDeletedJobs(t, fixture.NewClock())
-	for _, kind := range []snapshotKind{stateOnly, stateInStream, stateAndHistory} {
+	for _, kind := range []SnapshotOptions{{}, {isForReplica: true}, {History: true}} {
 		snapshotBytes(t, db, kind, func(o *table.Options) {
 			if namesJob([]byte(o.Settings)) {
-				t.Errorf("a snapshot of kind %d has the settings\n%s", kind, o.Settings)
+				t.Errorf("a snapshot of kind %+v has the settings\n%s", kind, o.Settings)
 			}
 		})
 	}
@@ -114,7 +114,7 @@ func TestSnapshotSettingsNameNoDeletedKey(t *testing.T) {
 // Releases up to 1.9.0 saved the dead range.
 func TestCopiesOfOldSnapshotNameNoDeletedKey(t *testing.T) {
 	ctx, db := t.Context(), openWithDeletedJobs(t, fixture.NewClock())
-	old := snapshotBytes(t, db, stateOnly, func(o *table.Options) {
+	old := snapshotBytes(t, db, SnapshotOptions{}, func(o *table.Options) {
 		var man manifest.Manifest
 		man.SetDeadRange(storedDeadRange(t, db))
 		o.Settings += string(manifest.AppendSettings(nil, man.Settings))

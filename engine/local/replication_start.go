@@ -248,7 +248,7 @@ func (s *sender) writeSnapshot(ctx context.Context, start commitID) error {
 		_, err = backup.WriteStream(o, toStream, fill)
 		return err
 	}
-	return s.db.snapshot(ctx, noPath, start.rev, stateInStream, save)
+	return s.db.snapshot(ctx, start.rev, SnapshotOptions{isForReplica: true}, save)
 }
 
 // A snapshotWriter writes the bytes of a snapshot to the stream.

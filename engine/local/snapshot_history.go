@@ -7,7 +7,6 @@ import (
 	"io"
 
 	"kvsh/engine"
-	"kvsh/engine/backup"
 	"kvsh/engine/log"
 	"kvsh/engine/progress"
 	"kvsh/engine/table"
@@ -20,27 +19,15 @@ import (
 //	table.LogSection       the kept records of the log, with their authors and messages
 //	table.VersionsSection  the kept versions of keys that are not in the state
 
-// WriteSnapshotWithHistory is like WriteSnapshotFunc for the newest state, but also saves the kept history, and so values that were
-// overwritten or deleted. backup.Restore brings the history back, and Open and package repair can read it. Releases up to 1.0.0
-// refuse the file. Others can write, and trim the history, meanwhile.
-//
-// If the database is itself a snapshot, the result has its history and its date. If that snapshot
-// has no history, the error is engine.ErrUnsupported.
-func (db *DB) WriteSnapshotWithHistory(ctx context.Context, begin func(backup.Info) (io.Writer, error)) (info backup.Info, err error) {
-	return db.WriteSnapshotWithHistoryAt(ctx, engine.Newest, begin)
-}
-
-// WriteSnapshotWithHistoryAt is like WriteSnapshotWithHistory, but leaves out the commits after a revision. It returns
-// engine.ErrHistoryGone and engine.ErrNotYet like ViewAt.
-func (db *DB) WriteSnapshotWithHistoryAt(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (info backup.Info, err error) {
-	db = db.active()
+// snapshotWithHistory is DB.snapshot for SnapshotOptions.History.
+func (db *DB) snapshotWithHistory(ctx context.Context, at engine.Rev, o SnapshotOptions, save saveFunc) error {
 	isSnapshot := db.exists.Load() && db.isSnapshot()
 	if isSnapshot && !db.hasPackedHistory() {
-		return info, engine.Errorf(engine.ErrUnsupported, "the snapshot has no history")
+		return engine.Errorf(engine.ErrUnsupported, "the snapshot has no history")
 	}
 	reader, err := db.withHistoryFrom(ctx, 0)
 	if err != nil {
-		return info, snapshotError(noPath, err)
+		return snapshotError(o.Path, err)
 	}
 
 	// Another process may trim the history before this one has opened (pinned) the segments of the
@@ -48,20 +35,19 @@ func (db *DB) WriteSnapshotWithHistoryAt(ctx context.Context, at engine.Rev, beg
 	const maxTries = 100
 	hasBegun := false
 	for range maxTries {
-		err = reader.snapshot(ctx, noPath, at, stateAndHistory, func(o table.Options, fill func(*table.Writer) error) (err error) {
+		err = reader.snapshot(ctx, at, o, func(options table.Options, fill func(*table.Writer) error) error {
 			hasBegun = true
-			if isSnapshot && o.SnapshotRev == db.snapshotFile.Info.SnapshotRev {
+			if isSnapshot && options.SnapshotRev == db.snapshotFile.Info.SnapshotRev {
 				// Copying an old backup must not make it the newest.
-				o.Created = db.snapshotFile.Info.Created
+				options.Created = db.snapshotFile.Info.Created
 			}
-			info, err = backup.WriteStream(o, begin, fill)
-			return err
+			return save(options, fill)
 		})
 		if hasBegun || !errors.Is(err, engine.ErrHistoryGone) {
 			break
 		}
 	}
-	return info, err
+	return err
 }
 
 // copyWithHistory writes the state that the transaction reads to w, followed by the two sections of

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/backup"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/table"
 )
@@ -48,7 +49,7 @@ func TestOpenTablesKeepsUnflushedLoadReadable(t *testing.T) {
 }
 
 func TestSnapshotOfUnflushedLoadBesideMerge(t *testing.T) {
-	for _, kind := range []snapshotKind{stateOnly, stateInStream, stateAndHistory} {
+	for _, kind := range []SnapshotOptions{{}, {isForReplica: true}, {History: true}} {
 		writer, reader := openWithUnflushedLoad(t)
 		snapshotBytes(t, reader, kind, func(*table.Options) { writeAndPurge(t, writer) })
 	}
@@ -59,7 +60,8 @@ func TestSnapshotFromBeforeLostLoad(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(writer.dir.Path(), table.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	if info, err := reader.WriteSnapshot(t.Context(), io.Discard, 1); info.Keys != 1 || err != nil {
-		t.Errorf("WriteSnapshot(1) = %d keys, %v, want 1 key", info.Keys, err)
+	discard := func(backup.Info) (io.Writer, error) { return io.Discard, nil }
+	if info, err := reader.SaveSnapshot(t.Context(), 1, SnapshotOptions{Begin: discard}); info.Keys != 1 || err != nil {
+		t.Errorf("SaveSnapshot(1) = %d keys, %v, want 1 key", info.Keys, err)
 	}
 }

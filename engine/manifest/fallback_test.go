@@ -5,7 +5,7 @@ import "testing"
 // A release before 2.0 leaves the mark of a fallback snapshot in a database that it restores.
 func TestFallbackMarkEndsWithRestore(t *testing.T) {
 	var m Manifest
-	m.MarkFallback(WithFallback(t.Context()))
+	m.MarkFallback(true)
 	if !ProvenanceIn(m.Settings).IsFallback {
 		t.Error("IsFallback = false after MarkFallback")
 	}

@@ -55,7 +55,7 @@ func saveBackups(t *testing.T, c *fixture.Sample) (all []*oldBackup) {
 	defer db.Close()
 	save := func(rev engine.Rev, other bool) {
 		s := &oldBackup{path: fmt.Sprintf("%s-%d-%t.kvs", dir, rev, other), rev: rev, other: other}
-		if _, err := db.SnapshotAt(t.Context(), s.path, rev); err != nil {
+		if _, err := db.SaveSnapshot(t.Context(), rev, local.SnapshotOptions{Path: s.path}); err != nil {
 			t.Fatal(err)
 		}
 		all = append(all, s)

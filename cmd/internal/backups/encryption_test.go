@@ -149,11 +149,12 @@ func TestHeaderMustDescribeTheContent(t *testing.T) {
 		file      bytes.Buffer
 		plaintext io.WriteCloser
 	)
-	_, err := db.WriteSnapshotFunc(t.Context(), engine.Newest, func(info backup.Info) (_ io.Writer, err error) {
+	begin := func(info backup.Info) (_ io.Writer, err error) {
 		info.Rev++
 		plaintext, err = age.Encrypt(&file, &metadataRecipient{Recipient: to[0], metadata: headerMetadata{Info: info, recipients: to.Digest()}})
 		return plaintext, err
-	})
+	}
+	_, err := db.SaveSnapshot(t.Context(), engine.Newest, local.SnapshotOptions{Begin: begin})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,14 +2,12 @@ package backups
 
 import (
 	"context"
-	"io"
 	"slices"
 	"strings"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 )
 
 // If the history of the database is damaged, a backup job fails, but it still saves the current
@@ -32,23 +30,14 @@ import (
 // fallback snapshot of it.
 type DamagedHistory struct{ *local.DB }
 
-// Snapshot implements DB. It asks for the newest revision by its number, because a snapshot of
-// engine.Newest would verify the log, and fail at the damage.
+// Snapshot implements DB.
 func (db DamagedHistory) Snapshot(ctx context.Context, path string) (backup.Info, error) {
-	newest, _, err := db.Newest(ctx)
-	if err != nil {
-		return backup.Info{}, err
-	}
-	return db.SnapshotAt(manifest.WithFallback(ctx), path, newest)
+	return db.SaveSnapshot(ctx, engine.Newest, local.SnapshotOptions{Path: path})
 }
 
-// WriteSnapshot implements DB.
-func (db DamagedHistory) WriteSnapshot(ctx context.Context, out io.Writer, at engine.Rev) (backup.Info, error) {
-	return db.WriteSnapshotFunc(ctx, at, func(backup.Info) (io.Writer, error) { return out, nil })
-}
-
-// WriteSnapshotFunc implements DB. Like Snapshot, it replaces engine.Newest with a number.
-func (db DamagedHistory) WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error) {
+// SaveSnapshot implements DB. It asks for the newest revision by its number, because a snapshot of
+// engine.Newest would verify the log, and fail at the damage.
+func (db DamagedHistory) SaveSnapshot(ctx context.Context, at engine.Rev, o local.SnapshotOptions) (backup.Info, error) {
 	newest, _, err := db.Newest(ctx)
 	if err != nil {
 		return backup.Info{}, err
@@ -56,7 +45,8 @@ func (db DamagedHistory) WriteSnapshotFunc(ctx context.Context, at engine.Rev, b
 	if at == engine.Newest {
 		at = newest
 	}
-	return db.DB.WriteSnapshotFunc(manifest.WithFallback(ctx), at, begin)
+	o.IsFallback = true
+	return db.DB.SaveSnapshot(ctx, at, o)
 }
 
 func (j Job) savesFallback() bool {

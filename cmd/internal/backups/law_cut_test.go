@@ -22,7 +22,7 @@ func TestLawCutSnapshot(t *testing.T) {
 	r := search.Rand(t)
 	var inner bytes.Buffer
 	other, _ := openDatabase(t, []byte("of another"), []byte("database"))
-	if _, err := other.WriteSnapshot(t.Context(), &inner, engine.Newest); err != nil {
+	if _, err := WritePlain(t.Context(), other, &inner, engine.Newest); err != nil {
 		t.Fatal(err)
 	}
 	values := make([][]byte, 6000) // They fill more than one page of the index.

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
 	"kvsh/engine/transfer"
 )
@@ -83,8 +82,7 @@ func TestServerChangesDuringSnapshot(t *testing.T) {
 		"forget":               {fakeStore{erasures: []engine.Erasure{{First: 1}}}, engine.ErrUnavailable, 1},
 	} {
 		server := Server{ServerStore: &test.store, WithHistory: true}
-		discard := func(backup.Info) (io.Writer, error) { return io.Discard, nil }
-		_, err := server.WriteSnapshotFunc(t.Context(), engine.Newest, discard)
+		_, err := WritePlain(t.Context(), &server, io.Discard, engine.Newest)
 		if !errors.Is(err, test.want) || test.store.logReads != test.wantLogReads {
 			t.Errorf("%s: %v after %d reads of the log, want %v after %d", name, err, test.store.logReads, test.want, test.wantLogReads)
 		}

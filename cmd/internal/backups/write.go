@@ -47,12 +47,12 @@ type DB interface {
 	// engine.ErrHistoryGone for a revision that is too old, or engine.ErrNotYet for one too new.
 	Follows(ctx context.Context, rev engine.Rev, stamp engine.Stamp) error
 
-	// Snapshot saves the newest state in a new file, and verifies it. WriteSnapshot writes the
-	// state of a revision, which may be engine.Newest, to out. WriteSnapshotFunc does the same, but
-	// first passes a description of the snapshot to begin, which returns the writer.
+	// Snapshot saves the newest state in a new file, and verifies it.
 	Snapshot(ctx context.Context, path string) (backup.Info, error)
-	WriteSnapshot(ctx context.Context, out io.Writer, at engine.Rev) (backup.Info, error)
-	WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error)
+
+	// SaveSnapshot writes the state of a revision, which may be engine.Newest, to the stream that
+	// o.Begin returns. Set no other option, because the DB decides what the snapshot holds.
+	SaveSnapshot(ctx context.Context, at engine.Rev, o local.SnapshotOptions) (backup.Info, error)
 }
 
 // WithHistory is a DB whose snapshots also hold its history.
@@ -64,7 +64,7 @@ type WithHistory struct {
 // Snapshot implements DB.
 func (db WithHistory) Snapshot(ctx context.Context, path string) (saved backup.Info, err error) {
 	err = backup.SaveStream(path, db.Path, func(out io.Writer) error {
-		_, err := db.WriteSnapshot(ctx, out, engine.Newest)
+		_, err := WritePlain(ctx, db, out, engine.Newest)
 		return err
 	}, func(temp string) (err error) {
 		saved, err = Verify(ctx, temp, nil)
@@ -74,20 +74,22 @@ func (db WithHistory) Snapshot(ctx context.Context, path string) (saved backup.I
 	return saved, err
 }
 
-// WriteSnapshot implements DB.
-func (db WithHistory) WriteSnapshot(ctx context.Context, out io.Writer, at engine.Rev) (backup.Info, error) {
-	return db.WriteSnapshotFunc(ctx, at, func(backup.Info) (io.Writer, error) { return out, nil })
+// SaveSnapshot implements DB.
+func (db WithHistory) SaveSnapshot(ctx context.Context, at engine.Rev, o local.SnapshotOptions) (backup.Info, error) {
+	o.History = true
+	return db.DB.SaveSnapshot(ctx, at, o)
 }
 
-// WriteSnapshotFunc implements DB.
-func (db WithHistory) WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error) {
-	return db.WriteSnapshotWithHistoryAt(ctx, at, begin)
+// WritePlain writes a snapshot of a revision of db to out, neither encrypted nor compressed.
+func WritePlain(ctx context.Context, db DB, out io.Writer, at engine.Rev) (backup.Info, error) {
+	begin := func(backup.Info) (io.Writer, error) { return out, nil }
+	return db.SaveSnapshot(ctx, at, local.SnapshotOptions{Begin: begin})
 }
 
 // Write writes a snapshot of db to out, encrypted if there are recipients.
 func Write(ctx context.Context, db DB, out io.Writer, to Recipients) (backup.Info, error) {
 	if len(to) == 0 {
-		return db.WriteSnapshot(ctx, out, engine.Newest)
+		return WritePlain(ctx, db, out, engine.Newest)
 	}
 	saved, _, err := encrypt(ctx, db, out, to)
 	return saved, err
@@ -104,11 +106,12 @@ func encrypt(ctx context.Context, db DB, out io.Writer, to Recipients) (backup.I
 
 	// The age header describes the snapshot (header_metadata.go), so encryption can begin only in
 	// the callback, once the revision is known.
-	saved, err := db.WriteSnapshotFunc(ctx, engine.Newest, func(info backup.Info) (_ io.Writer, err error) {
+	begin := func(info backup.Info) (_ io.Writer, err error) {
 		first.metadata = headerMetadata{Info: info, recipients: to.Digest()}
 		plaintext, err = age.Encrypt(counted, slices.Concat(Recipients{first}, to[1:])...)
 		return plaintext, err
-	})
+	}
+	saved, err := db.SaveSnapshot(ctx, engine.Newest, local.SnapshotOptions{Begin: begin})
 
 	// Close writes the last chunk. After an error, leave it out, so that a reader sees that the
 	// stream is incomplete.
@@ -138,7 +141,7 @@ func saveCompressed(ctx context.Context, db DB, database, target string) (saved 
 	err = backup.SaveStream(target, database, func(out io.Writer) (err error) {
 		counted := &countingWriter{Writer: out}
 		z := gzip.NewWriter(counted)
-		saved, err = db.WriteSnapshot(ctx, z, engine.Newest)
+		saved, err = WritePlain(ctx, db, z, engine.Newest)
 		err = cmp.Or(err, z.Close())
 		saved.Size = counted.n
 		return err
