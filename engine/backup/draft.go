@@ -9,6 +9,7 @@ import (
 	"kvsh/engine/internal/unpack"
 	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
@@ -38,7 +39,7 @@ type draft struct {
 // unpack writes the tables of the snapshot to d.dir, and makes them the state.
 func (d *draft) unpack(ctx context.Context) error {
 	tables, err := unpack.State(ctx, d.snapshot, d.dir, d.Clock())
-	d.man = newCopy(d.snapshot, tables, d.Options)
+	d.man = snapshotfile.NewCopy(d.snapshot, tables, d.Clock())
 	d.isInScratch = false
 	return err
 }
@@ -72,7 +73,7 @@ func (d *draft) amend(ctx context.Context) error {
 		return nil
 	}
 	// Start again from the snapshot. The scratch database is inside tables/.
-	if err := RemoveTree(d.dir, table.Dir); err != nil {
+	if err := manifest.RemoveTree(d.dir, table.Dir); err != nil {
 		return err
 	}
 	return d.unpack(ctx)
@@ -124,7 +125,7 @@ func (d *draft) finalManifest() (*manifest.Manifest, error) {
 	if err := d.moveTables(manifest.DraftDir, "."); err != nil {
 		return nil, err
 	}
-	return man, errors.Join(RemoveTree(d.dir, manifest.DraftDir), d.dir.SyncDir(table.Dir))
+	return man, errors.Join(manifest.RemoveTree(d.dir, manifest.DraftDir), d.dir.SyncDir(table.Dir))
 }
 
 // moveTables moves the tables of the state between two directories in NAME.new.

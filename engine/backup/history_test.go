@@ -24,6 +24,7 @@ import (
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/local"
 	"kvsh/engine/log"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 	"kvsh/engine/table/tabletest"
 	"kvsh/engine/vfs"
@@ -140,7 +141,7 @@ func readFile(t testing.TB, path string) []byte {
 func verifyAndRestore(t *testing.T, file []byte) (hasTarget bool, verifyErr, restoreErr error) {
 	fsys := vfs.NewMemory()
 	must(t, vfs.WriteNew(fsys, "history.kvs", file))
-	_, verifyErr = backup.VerifyFrom(t.Context(), io.NewSectionReader(bytes.NewReader(file), 0, int64(len(file))), "history.kvs")
+	_, verifyErr = snapshotfile.VerifyFrom(t.Context(), io.NewSectionReader(bytes.NewReader(file), 0, int64(len(file))), "history.kvs")
 	_, restoreErr = backup.Restore(t.Context(), "history.kvs", "restored.kv", backup.Options{FS: fsys, Boot: vfs.BootID{1}})
 	_, err := fsys.Stat("restored.kv")
 	return err == nil, verifyErr, restoreErr
@@ -175,7 +176,7 @@ func framesOf(revs ...engine.Rev) (frames []byte) {
 func withSections(t *testing.T, sections ...[]byte) []byte {
 	var file bytes.Buffer
 	o := table.Options{Kind: table.KindSnapshot, SnapshotRev: 3, History: table.History{From: 1}}
-	_, err := backup.WriteStream(o, func(backup.Info) (io.Writer, error) { return &file, nil }, func(w *table.Writer) error {
+	_, err := snapshotfile.WriteStream(o, func(backup.Info) (io.Writer, error) { return &file, nil }, func(w *table.Writer) error {
 		for i, content := range sections {
 			must(t, w.AddSection(table.Section(i), func(out io.Writer) error {
 				_, err := out.Write(content)
@@ -301,7 +302,7 @@ func TestVerifyFromReadsOnceInOneGoroutine(t *testing.T) {
 	file := readFile(t, saveHistory(t, db, func() {}).Path)
 	size := int64(len(file))
 	watched := &watchedReader{ReaderAt: bytes.NewReader(file)}
-	_, err = backup.VerifyFrom(t.Context(), io.NewSectionReader(watched, 0, size), "history.kvs")
+	_, err = snapshotfile.VerifyFrom(t.Context(), io.NewSectionReader(watched, 0, size), "history.kvs")
 	must(t, err)
 	if got := watched.bytes.Load(); got < size || got > size+size/10 {
 		t.Errorf("VerifyFrom reads %d bytes, want little more than the %d of the file", got, size)

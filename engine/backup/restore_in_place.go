@@ -10,6 +10,7 @@ import (
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
@@ -42,7 +43,7 @@ func RestoreInPlace(ctx context.Context, snapshot, path string, o Options) (info
 	o.FS = vfs.OrOS(o.FS)
 
 	// Replace the database, and not a link to it.
-	path = ospath.Clean(ResolveLinks(path))
+	path = ospath.Clean(ospath.ResolveLinks(path))
 	oldDir := vfs.At(o.FS, path)
 	_, err = manifest.Find(oldDir)
 	if errors.Is(err, engine.ErrNoDatabase) {
@@ -54,7 +55,7 @@ func RestoreInPlace(ctx context.Context, snapshot, path string, o Options) (info
 	if err != nil && !errors.Is(err, engine.ErrDamaged) {
 		return Info{}, "", fmt.Errorf("replace %s: %w", path, err)
 	}
-	source, err := OpenSnapshot(o.FS, snapshot)
+	source, err := snapshotfile.Open(o.FS, snapshot)
 	if err != nil {
 		return Info{}, "", fmt.Errorf("replace %s: %w", path, err)
 	}
@@ -65,7 +66,7 @@ func RestoreInPlace(ctx context.Context, snapshot, path string, o Options) (info
 	if err != nil {
 		return Info{}, kept, fmt.Errorf("replace %s: %w", path, err)
 	}
-	return infoOf(snapshot, source), kept, nil
+	return snapshotfile.Describe(snapshot, source), kept, nil
 }
 
 // An inPlaceRestore is the state of one call of RestoreInPlace.

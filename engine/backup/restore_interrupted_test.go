@@ -10,6 +10,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/firstcopy"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
@@ -147,7 +148,7 @@ func TestCreateAfterStoppedRestore(t *testing.T) {
 }
 
 func (d restoreDisk) failToReceive() {
-	if _, err := backup.Receive(d.t.Context(), strings.NewReader("cut"), "a.kv", false, nil, nil, backup.Options{FS: d.FS}); err == nil {
+	if _, err := firstcopy.Receive(d.t.Context(), strings.NewReader("cut"), "a.kv", false, nil, nil, backup.Options{FS: d.FS}); err == nil {
 		d.t.Fatal("Receive accepts a stream that was cut off")
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 	"kvsh/engine/table/tabletest"
 	"kvsh/engine/vfs"
@@ -31,7 +32,7 @@ import (
 func snapshotOf(t *testing.T, n int, value []byte) []byte {
 	var file bytes.Buffer
 	o := table.Options{Kind: table.KindSnapshot, SnapshotRev: 1}
-	_, err := backup.WriteStream(o, func(backup.Info) (io.Writer, error) { return &file, nil }, func(w *table.Writer) error {
+	_, err := snapshotfile.WriteStream(o, func(backup.Info) (io.Writer, error) { return &file, nil }, func(w *table.Writer) error {
 		for i := range n {
 			must(t, w.Add(&table.Version{Key: fmt.Appendf(nil, "\x00key%04d", i), Value: value, Size: len(value), Rev: 1}))
 		}
@@ -196,7 +197,7 @@ func TestRestoreOfSeveralTables(t *testing.T) {
 	must(t, restore(func(string) {}))
 	man, err := manifest.Read(vfs.At(vfs.OS, target))
 	must(t, err)
-	saved, err := backup.OpenSnapshot(vfs.OS, snapshot)
+	saved, err := snapshotfile.Open(vfs.OS, snapshot)
 	must(t, err)
 	defer saved.Release()
 	want, err := digest.Of(t.Context(), saved.Iter(table.Query{KeysOnly: true}), 1)

@@ -11,8 +11,10 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/firstcopy"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 )
 
@@ -91,7 +93,7 @@ func snapshotBytes(t *testing.T, db *DB, kind SnapshotOptions, edit func(*table.
 	var out bytes.Buffer
 	err := db.snapshot(t.Context(), engine.Newest, kind, func(o table.Options, fill func(*table.Writer) error) error {
 		edit(&o)
-		_, err := backup.WriteStream(o, func(backup.Info) (io.Writer, error) { return &out, nil }, fill)
+		_, err := snapshotfile.WriteStream(o, func(backup.Info) (io.Writer, error) { return &out, nil }, fill)
 		return err
 	})
 	if err != nil {
@@ -125,7 +127,7 @@ func TestCopiesOfOldSnapshotNameNoDeletedKey(t *testing.T) {
 	}
 
 	accept := func(*manifest.Manifest) error { return nil }
-	_, receiveErr := backup.Receive(ctx, bytes.NewReader(old), filepath.Join(copies, "replica"), false, accept, nil, backup.Options{})
+	_, receiveErr := firstcopy.Receive(ctx, bytes.NewReader(old), filepath.Join(copies, "replica"), false, accept, nil, backup.Options{})
 	_, restoreErr := backup.Restore(ctx, file, filepath.Join(copies, "restored"), backup.Options{})
 	_, saveErr := openTest(t, file, Options{}).Snapshot(ctx, filepath.Join(copies, "new.kvs"))
 	if err := errors.Join(receiveErr, restoreErr, saveErr); err != nil {

@@ -12,6 +12,7 @@ import (
 	"kvsh/engine/backup"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
@@ -48,7 +49,7 @@ func TestStaysInItsDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill := func(*table.Writer) error { return nil }
-	err := backup.Save(vfs.OS, "./backups/b.kvs", table.Options{Kind: table.KindSnapshot}, fill, func(vfs.FS, string) error { return swap("backups") })
+	err := snapshotfile.Save(vfs.OS, "./backups/b.kvs", table.Options{Kind: table.KindSnapshot}, fill, func(vfs.FS, string) error { return swap("backups") })
 	if err != nil {
 		t.Errorf("save a table = %v", err)
 	}

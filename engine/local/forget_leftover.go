@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/backup"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
@@ -66,7 +65,7 @@ func hasDataFiles(dir *vfs.Dir) bool {
 // kept beside it under a name such as NAME-old-TIME.kv. They may be damaged. It leaves out what a
 // killed forget had yet to remove; see FinishForget.
 func OldCopies(path string, o Options) ([]string, error) {
-	fsys, path := vfs.OrOS(o.FS), ospath.Clean(backup.ResolveLinks(path))
+	fsys, path := vfs.OrOS(o.FS), ospath.Clean(ospath.ResolveLinks(path))
 	named, err := oldNamesOf(fsys, path)
 	if err != nil {
 		return nil, err
@@ -111,7 +110,7 @@ func oldNamesOf(fsys vfs.FS, path string) (paths []string, _ error) {
 // files still have them. FinishForget does nothing if there is no such forget, and waits for one
 // that is still removing the files.
 func FinishForget(ctx context.Context, path string, o Options) error {
-	o.FS, path = vfs.OrOS(o.FS), ospath.Clean(backup.ResolveLinks(path))
+	o.FS, path = vfs.OrOS(o.FS), ospath.Clean(ospath.ResolveLinks(path))
 	named, err := oldNamesOf(o.FS, path)
 	if err != nil {
 		return err
@@ -182,7 +181,7 @@ func removeLeftover(old, successor *vfs.Dir, o *Options) error {
 func ReplaceForGood(
 	ctx context.Context, path string, o Options, replace func(onBuilt func(fresh *vfs.Dir) error) (string, error),
 ) error {
-	o.FS, path = vfs.OrOS(o.FS), ospath.Clean(backup.ResolveLinks(path))
+	o.FS, path = vfs.OrOS(o.FS), ospath.Clean(ospath.ResolveLinks(path))
 	f := forgetter{path: path, opts: o, old: vfs.At(o.FS, path)}
 	defer f.closeDirs()
 

@@ -16,6 +16,7 @@ import (
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/vfs"
 )
 
@@ -222,12 +223,12 @@ func TestRestoreDoesNotVouchForPlaceholder(t *testing.T) {
 func TestSnapshotHasNoGapless(t *testing.T) {
 	d := newRebuiltDB(t)
 	d.forget()
-	saved, err := backup.OpenSnapshot(vfs.OS, fixture.Snapshot(t, openTest(t, d.path, d.o)).Path)
+	saved, err := snapshotfile.Open(vfs.OS, fixture.Snapshot(t, openTest(t, d.path, d.o)).Path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer saved.Release()
-	if got := backup.ManifestOf(&saved.Info).Setting("gapless", ""); got != "" {
+	if got := snapshotfile.ManifestOf(&saved.Info).Setting("gapless", ""); got != "" {
 		t.Errorf("the snapshot has the setting gapless %q, want none", got)
 	}
 }

@@ -45,21 +45,6 @@ func (db *DB) Source() string {
 	return db.identity.Source()
 }
 
-// Place identifies the directory of the database on its disk, as its backups record it. A copy made
-// with cp has the same backup name but another Place. The result is zero for a snapshot, and for a
-// database that does not exist yet.
-func (db *DB) Place() (manifest.Place, error) {
-	db = db.active()
-	if !db.exists.Load() || db.isSnapshot() {
-		return manifest.Place{}, nil
-	}
-	man, err := manifest.Read(db.dir)
-	if err != nil {
-		return manifest.Place{}, err
-	}
-	return man.PlaceOf(db.dir), nil
-}
-
 // InfoOf describes the database in a directory. It takes no lock, writes nothing, and does
 // not read tables or the log, so it is fast for a database of any size. It returns engine.ErrNewer
 // or an error of the file system. If fsys is nil, it uses OS.

@@ -13,6 +13,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/firstcopy"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
@@ -121,7 +122,7 @@ func TestLawExchangeIsDurable(t *testing.T) {
 	defer in.Close()
 	accept := func(*manifest.Manifest) error { return nil }
 	fill := func(path string) error { return write(path, Options{}).Close() }
-	if _, err := backup.Receive(t.Context(), in, dir, true, accept, fill, backup.Options{}); err != nil {
+	if _, err := firstcopy.Receive(t.Context(), in, dir, true, accept, fill, backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	calls = callsOf(t, func(o Options) { write(dir, o).Close() })

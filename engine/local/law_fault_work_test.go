@@ -349,7 +349,7 @@ func makeBackup(f *faultRun) {
 }
 
 // backupsAreWhole checks that every file with the name of a backup is complete. It may be empty if
-// the process could not remove it, because backup.Save creates the name with an empty file.
+// the process could not remove it, because snapshotfile.Save creates the name with an empty file.
 func backupsAreWhole(f *faultRun) {
 	entries, err := os.ReadDir(f.beside)
 	if err != nil {

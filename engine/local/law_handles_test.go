@@ -210,7 +210,7 @@ func (h *handlesRun) restore() {
 	_, kept, err := backup.RestoreInPlace(h.ctx, snap.path, h.dir, backup.Options{FS: h.fsys, Now: h.clock.Now})
 	h.must("RestoreInPlace", err)
 	h.follow(true)
-	h.must("RemoveAll", backup.RemoveTree(h.fsys, kept))
+	h.must("RemoveAll", manifest.RemoveTree(h.fsys, kept))
 	rev, stamp, err := h.db().Beginning(h.ctx)
 	if err != nil || rev <= h.model.Rev() || stamp <= h.model.Stamps[h.model.Rev()] {
 		h.failf("after a restore history begins at revision %d, %v, want more than %d", rev, err, h.model.Rev())
@@ -289,7 +289,7 @@ func (h *handlesRun) replace() {
 	h.must("writeTree", writeTree(h.fsys, h.dir, s.files))
 	h.isNow(s)
 	h.follow(true)
-	h.must("removeTree", backup.RemoveTree(h.fsys, away))
+	h.must("removeTree", manifest.RemoveTree(h.fsys, away))
 }
 
 // rename renames the directory, and sometimes renames it back.
@@ -323,7 +323,7 @@ func (h *handlesRun) newLog() {
 	h.must("readTree", err)
 	h.must("Rename", h.fsys.Rename(path, path+".away"))
 	h.must("writeTree", writeTree(h.fsys, path, files))
-	h.must("RemoveTree", backup.RemoveTree(h.fsys, path+".away"))
+	h.must("RemoveTree", manifest.RemoveTree(h.fsys, path+".away"))
 }
 
 // wrongClock writes with a clock that is wrong by years.
@@ -435,7 +435,7 @@ func runHandles(t *testing.T, dir string, seeds []uint64, kinds map[string]int) 
 	if dir != "/round" {
 		fsys = vfs.OS
 	}
-	if err := errors.Join(backup.RemoveTree(fsys, dir), fsys.Mkdir(dir, 0o700)); err != nil {
+	if err := errors.Join(manifest.RemoveTree(fsys, dir), fsys.Mkdir(dir, 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	h := &handlesRun{modelRun: newModelRun(&attempt{TB: t}, nil, filepath.Join(dir, "a.kv"))}

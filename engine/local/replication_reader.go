@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/backup"
 	"kvsh/engine/log"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 )
 
@@ -229,7 +229,7 @@ func (f *fileEnds) senderKeep() time.Duration {
 		return 0
 	}
 	defer t.Release()
-	return keepIn(backup.ManifestOf(&t.Info))
+	return keepIn(snapshotfile.ManifestOf(&t.Info))
 }
 
 // senderID returns the copy ID in the sender info. The result is meaningless if a real snapshot was

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"kvsh/engine"
-	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/setting"
@@ -72,7 +71,7 @@ func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 		return
 	}
 
-	fsys, parent, name := vfs.OrOS(r.opts.FS), ospath.Dir(kept), filepath.Base(backup.ResolveLinks(r.path))
+	fsys, parent, name := vfs.OrOS(r.opts.FS), ospath.Dir(kept), filepath.Base(ospath.ResolveLinks(r.path))
 	entries, _ := fsys.ReadDir(parent) // at worst, the older replica stays
 	for _, e := range entries {
 		path := ospath.Join(parent, e.Name())

@@ -12,6 +12,7 @@ import (
 	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 	"kvsh/engine/view"
 )
@@ -245,7 +246,7 @@ func (s *sender) writeSnapshot(ctx context.Context, start commitID) error {
 
 		o.SnapshotStamp = start.stamp
 		o.Settings = string(manifest.AppendSettings(nil, man.Settings))
-		_, err = backup.WriteStream(o, toStream, fill)
+		_, err = snapshotfile.WriteStream(o, toStream, fill)
 		return err
 	}
 	return s.db.snapshot(ctx, start.rev, SnapshotOptions{isForReplica: true}, save)

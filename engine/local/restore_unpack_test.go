@@ -9,6 +9,7 @@ import (
 	"kvsh/engine/backup"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
@@ -63,7 +64,7 @@ func TestRestoreUnpacks(t *testing.T) {
 // Older releases restored a snapshot by copying the file. Maintenance unpacks such a table even if it has nothing to drop.
 func TestMergeUnpacksRestoredTable(t *testing.T) {
 	snapshot, want := saveCompressible(t)
-	saved, err := backup.OpenSnapshot(vfs.OS, snapshot)
+	saved, err := snapshotfile.Open(vfs.OS, snapshot)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +76,7 @@ func TestMergeUnpacksRestoredTable(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, table.FileName(saved.Info.ID)), saved.Data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	man := backup.ManifestOf(&saved.Info)
+	man := snapshotfile.ManifestOf(&saved.Info)
 	man.Ident = manifest.NewIdentity(saved.Info.SnapshotStamp.Time())
 	man.Ident.ID = saved.Info.Database
 	if err := manifest.Create(vfs.At(vfs.OS, dir), man, vfs.BootID{}); err != nil {

@@ -224,3 +224,20 @@ func WriteMark(dir *vfs.Dir, f *vfs.File, m *Mark) error {
 	_, err := (*f).WriteAt(b[:], 0)
 	return err
 }
+
+// ChangeMark rewrites an open MARK file in place with the changes that change makes. It does
+// nothing if the file is unreadable or damaged, and ignores a failed write.
+func ChangeMark(f vfs.File, change func(*Mark)) {
+	var buf [MarkSize]byte
+	if _, err := f.ReadAt(buf[:], 0); err != nil {
+		return
+	}
+	mark, damage := DecodeMark(buf[:])
+	if damage != "" {
+		return
+	}
+
+	change(&mark)
+	buf = mark.Encode()
+	_, _ = f.WriteAt(buf[:], 0)
+}

@@ -119,3 +119,13 @@ func Label(path string) (string, error) { return filepath.Abs(Clean(path)) }
 // Lexical cleans a path as text. It is for the default locations below HOME and the XDG
 // directories, where files must stay in the place that earlier releases gave them.
 func Lexical(path string) string { return filepath.Clean(path) }
+
+// ResolveLinks resolves the symbolic links in a path. The path of a database or a snapshot may be a link,
+// but links inside a database are not followed.
+func ResolveLinks(path string) string {
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		return real
+	}
+	// The path may belong to another vfs.FS. If it is missing, opening it will return the error.
+	return path
+}

@@ -16,6 +16,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/vfs"
 	"kvsh/format/secret"
 
@@ -188,9 +189,9 @@ func readEncrypted(ctx context.Context, f *os.File, keys *Keys, verify bool) (in
 	d := &decoder{name: filepath.Base(path), keys: keys}
 	err = d.withPlaintext(ctx, f, func(plaintext *io.SectionReader) (err error) {
 		if verify {
-			info, err = backup.VerifyFrom(ctx, plaintext, path)
+			info, err = snapshotfile.VerifyFrom(ctx, plaintext, path)
 		} else {
-			info, err = backup.InfoFrom(plaintext, path)
+			info, err = snapshotfile.InfoFrom(plaintext, path)
 		}
 		return err
 	})

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/engine/backup"
 	"kvsh/engine/ospath"
 )
 
@@ -41,7 +40,7 @@ func (b *Backup) likelyName() string { return cmp.Or(b.Name, NameOf(withoutEncod
 // listNearby calls listDir once for each distinct directory that Nearby searches.
 func (d Database) listNearby(listDir func(string) ([]Backup, error)) (all []Backup) {
 	parent := ospath.Parent(d.Path)
-	realParent := ospath.Parent(backup.ResolveLinks(d.Path))
+	realParent := ospath.Parent(ospath.ResolveLinks(d.Path))
 	dirs := []string{parent, ospath.Join(parent, "backups"), realParent, ospath.Join(realParent, "backups")}
 
 	var seen []os.FileInfo

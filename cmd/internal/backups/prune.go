@@ -12,6 +12,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 )
 
@@ -177,7 +178,7 @@ func (b *Backup) readLossMarks(ctx context.Context) (marks []manifest.LossMark) 
 			return err
 		}
 		defer t.Release()
-		marks = backup.ManifestOf(&t.Info).LossMarks()
+		marks = snapshotfile.ManifestOf(&t.Info).LossMarks()
 		return nil
 	})
 	return marks

@@ -11,6 +11,7 @@ import (
 	"kvsh/engine/history"
 	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 	"kvsh/engine/transfer"
 )
@@ -49,7 +50,7 @@ func (s *Server) writeWithHistory(ctx context.Context, at engine.Rev, begin func
 	}
 	defer snapshot.history.Close()
 
-	return backup.WriteStream(snapshot.options, begin, func(out *table.Writer) error {
+	return snapshotfile.WriteStream(snapshot.options, begin, func(out *table.Writer) error {
 		return s.writeContent(ctx, snapshot, out)
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
 	"kvsh/engine/setting"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/syncer"
 	"kvsh/engine/table"
 	"kvsh/engine/transfer"
@@ -61,7 +62,7 @@ func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, u
 
 		r := serverRestore{
 			server: server, path: snapshot, info: info, reader: transfer.NewReader(t, withHistory),
-			keep:     backup.ManifestOf(&t.Info).Setting(setting.Keep, setting.DefaultKeep),
+			keep:     snapshotfile.ManifestOf(&t.Info).Setting(setting.Keep, setting.DefaultKeep),
 			identity: restoredIdentity(ctx, &t.Info, server, url),
 		}
 		defer r.reader.Close()

@@ -14,6 +14,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
+	"kvsh/engine/snapshotfile"
 
 	"filippo.io/age"
 )
@@ -23,7 +24,7 @@ import (
 // decide whether it is encrypted with age or compressed with gzip.
 //
 // Saving goes through a temporary file, which is synced, read back and verified before it gets its
-// name; see backup.SaveStream. A machine that saves encrypted snapshots needs no private key for
+// name; see snapshotfile.SaveStream. A machine that saves encrypted snapshots needs no private key for
 // that, because encrypt keeps the key of the one file that it writes.
 
 // A DB is an open database that can be backed up. It is a *local.DB, a wrapper of one such as
@@ -63,7 +64,7 @@ type WithHistory struct {
 
 // Snapshot implements DB.
 func (db WithHistory) Snapshot(ctx context.Context, path string) (saved backup.Info, err error) {
-	err = backup.SaveStream(path, db.Path, func(out io.Writer) error {
+	err = snapshotfile.SaveStream(path, db.Path, func(out io.Writer) error {
 		_, err := WritePlain(ctx, db, out, engine.Newest)
 		return err
 	}, func(temp string) (err error) {
@@ -138,7 +139,7 @@ func Save(ctx context.Context, db DB, database, target string, to Recipients) (s
 }
 
 func saveCompressed(ctx context.Context, db DB, database, target string) (saved backup.Info, err error) {
-	err = backup.SaveStream(target, database, func(out io.Writer) (err error) {
+	err = snapshotfile.SaveStream(target, database, func(out io.Writer) (err error) {
 		counted := &countingWriter{Writer: out}
 		z := gzip.NewWriter(counted)
 		saved, err = WritePlain(ctx, db, z, engine.Newest)
@@ -155,7 +156,7 @@ func saveCompressed(ctx context.Context, db DB, database, target string) (saved 
 func saveEncrypted(ctx context.Context, db DB, database, target string, to Recipients) (saved backup.Info, err error) {
 	var keys *Keys
 	hash := sha256.New()
-	err = backup.SaveStream(target, database, func(out io.Writer) (err error) {
+	err = snapshotfile.SaveStream(target, database, func(out io.Writer) (err error) {
 		saved, keys, err = encrypt(ctx, db, io.MultiWriter(out, hash), to)
 		return err
 	}, func(temp string) error {

@@ -15,10 +15,10 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/traces"
 	"kvsh/engine"
-	"kvsh/engine/backup"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
+	"kvsh/engine/ospath"
 	"kvsh/engine/syncer"
 	"kvsh/format"
 )
@@ -171,7 +171,7 @@ func (p *Plan) countInDirectory(ctx context.Context) error {
 
 	// A killed replacement may have left a whole database at NAME.new, which the rewrite turns into
 	// an old copy. Anything else there is unreadable, and the rewrite removes it.
-	unfinished, _ := p.selectInCopies(ctx, []string{backup.ResolveLinks(path) + manifest.FreshSuffix}, sel, false)
+	unfinished, _ := p.selectInCopies(ctx, []string{ospath.ResolveLinks(path) + manifest.FreshSuffix}, sel, false)
 	p.copies = append(p.copies, unfinished...)
 	return nil
 }

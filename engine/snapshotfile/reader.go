@@ -1,4 +1,4 @@
-package backup
+package snapshotfile
 
 import (
 	"context"
@@ -11,14 +11,15 @@ import (
 	"kvsh/engine/table"
 )
 
-// InfoFrom is like InfoOf for a snapshot that is not a plain file, such as one that is decrypted as
-// it is read. path only names the snapshot in the result and in errors.
+// InfoFrom is like backup.InfoOf for a snapshot that is not a plain file, such as one that is
+// decrypted as it is read. path only names the snapshot in the result and in errors.
 func InfoFrom(r *io.SectionReader, path string) (Info, error) {
 	return describeFrom(r, path, func(*table.Table) error { return nil })
 }
 
-// VerifyFrom is like Verify for a snapshot that is not a plain file; see InfoFrom. It keeps only a
-// few blocks of the snapshot in memory at a time, and reads r only in the goroutine of its caller.
+// VerifyFrom is like backup.Verify for a snapshot that is not a plain file; see InfoFrom. It keeps
+// only a few blocks of the snapshot in memory at a time, and reads r only in the goroutine of its
+// caller.
 func VerifyFrom(ctx context.Context, r *io.SectionReader, path string) (Info, error) {
 	return describeFrom(r, path, func(t *table.Table) error { return unpack.Verify(ctx, t) })
 }
@@ -50,7 +51,7 @@ func describeFrom(r *io.SectionReader, path string, verify func(*table.Table) er
 	if err := checkSnapshot(t); err != nil {
 		return info, err
 	}
-	return infoOf(path, t), verify(t)
+	return Describe(path, t), verify(t)
 }
 
 // A stickyReader remembers its first error, and fails from then on.

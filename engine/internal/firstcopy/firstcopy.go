@@ -1,4 +1,8 @@
-package backup
+// Package firstcopy creates a database from a snapshot that arrives as a stream, which is how a
+// replica gets its first copy. A new database is built at its final path, in a directory that
+// backup.BeginRestore has locked. To replace a database, backup.Replace provides a directory beside
+// it, and then swaps the two.
+package firstcopy
 
 import (
 	"context"
@@ -7,19 +11,16 @@ import (
 	"io"
 	"os"
 
+	"kvsh/engine/backup"
 	"kvsh/engine/internal/digest"
 	"kvsh/engine/internal/unpack"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
+	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
-
-// This file creates a database from a snapshot that arrives as a stream, which is how a replica
-// gets its first copy. A new database is built at its final path, in a directory that BeginRestore
-// has locked. To replace a database, Replace provides a directory beside it, and then swaps the
-// two.
 
 // Receive creates a copy of a database at path from a snapshot that it reads from in. It passes the
 // manifest of the copy to begin before writing it, and begin may change it or refuse it.
@@ -28,9 +29,9 @@ import (
 // case it builds the copy beside the database, calls complete with the path of the copy, and then
 // swaps the two. kept is the new path of the old database. If nothing is replaced, complete is not
 // called, and kept is empty.
-func Receive(ctx context.Context, in io.Reader, path string, replace bool, begin func(*manifest.Manifest) error, complete func(path string) error, o Options) (kept string, err error) {
+func Receive(ctx context.Context, in io.Reader, path string, replace bool, begin func(*manifest.Manifest) error, complete func(path string) error, o backup.Options) (kept string, err error) {
 	o.FS = vfs.OrOS(o.FS)
-	path = ospath.Clean(ResolveLinks(path))
+	path = ospath.Clean(ospath.ResolveLinks(path))
 
 	if replace && manifest.Exists(vfs.At(o.FS, path)) {
 		prepare := func(newDir *vfs.Dir, unlock func()) error {
@@ -45,10 +46,10 @@ func Receive(ctx context.Context, in io.Reader, path string, replace bool, begin
 			forgetBootID(newDir)
 			return nil
 		}
-		return Replace(ctx, path, o, prepare, nil)
+		return backup.Replace(ctx, path, o, prepare, nil)
 	}
 
-	dir, end, err := BeginRestore(ctx, path, o)
+	dir, end, err := backup.BeginRestore(ctx, path, o)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}
@@ -58,7 +59,7 @@ func Receive(ctx context.Context, in io.Reader, path string, replace bool, begin
 
 // receiveInto creates a database in a locked directory from the snapshot in a stream. It calls
 // begin before it writes the manifest.
-func receiveInto(ctx context.Context, in io.Reader, dir *vfs.Dir, begin func(*manifest.Manifest) error, o Options) error {
+func receiveInto(ctx context.Context, in io.Reader, dir *vfs.Dir, begin func(*manifest.Manifest) error, o backup.Options) error {
 	man, err := unpackStream(ctx, in, dir, o)
 	if err != nil {
 		return err
@@ -71,7 +72,7 @@ func receiveInto(ctx context.Context, in io.Reader, dir *vfs.Dir, begin func(*ma
 
 // unpackStream verifies the snapshot in a stream, and unpacks it into tables/ of a new database. It
 // returns the manifest for that database.
-func unpackStream(ctx context.Context, in io.Reader, dir *vfs.Dir, o Options) (*manifest.Manifest, error) {
+func unpackStream(ctx context.Context, in io.Reader, dir *vfs.Dir, o backup.Options) (*manifest.Manifest, error) {
 	// A snapshot is read from both ends, so store it in a file first.
 	if err := manifest.MakeFolders(dir, table.Dir); err != nil {
 		return nil, err
@@ -86,7 +87,7 @@ func unpackStream(ctx context.Context, in io.Reader, dir *vfs.Dir, o Options) (*
 		return nil, err
 	}
 
-	snapshot, err := OpenSnapshot(dir, temp)
+	snapshot, err := snapshotfile.Open(dir, temp)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +101,7 @@ func unpackStream(ctx context.Context, in io.Reader, dir *vfs.Dir, o Options) (*
 	}
 
 	// Record which copy of the database, in which directory, has sent the snapshot.
-	man := newCopy(snapshot, tables, o)
+	man := snapshotfile.NewCopy(snapshot, tables, o.Clock())
 	man.Set(manifest.SettingSender, fmt.Sprintf("%x %s", snapshot.Info.Copy, manifest.PlaceIn(man.Settings)))
 	return man, errors.Join(dir.Remove(temp), dir.SyncDir(table.Dir))
 }
@@ -115,5 +116,5 @@ func forgetBootID(dir *vfs.Dir) {
 		return
 	}
 	defer file.Close()
-	ChangeMark(file, func(m *log.Mark) { m.Boot = vfs.BootID{} })
+	log.ChangeMark(file, func(m *log.Mark) { m.Boot = vfs.BootID{} })
 }
