@@ -30,7 +30,7 @@ const day = 24 * 60 * 60 * 1000 // in milliseconds
 // Add updates p with the stamp of the next commit. Call it for the commits in order.
 func (p *Passed) Add(s Stamp) {
 	ms := s.millis()
-	if p.Contradicts(s) {
+	if p.contradicts(s) {
 		switch {
 		case p.Doubt == 0 || ms < p.Doubt:
 			// Suspend the bound. A Doubt of 0 would mean that there is no contradiction.
@@ -52,9 +52,9 @@ func (p *Passed) Add(s Stamp) {
 	}
 }
 
-// Contradicts reports whether a commit with the stamp s is dated before the bound. If so, either
+// contradicts reports whether a commit with the stamp s is dated before the bound. If so, either
 // the clock of that commit was slow, or the bound is wrong.
-func (p *Passed) Contradicts(s Stamp) bool { return s.millis() < p.Until }
+func (p *Passed) contradicts(s Stamp) bool { return s.millis() < p.Until }
 
 // Proven returns the time before which data may be erased. If the last commit or now contradicts
 // the bound, Proven returns the start of 1970, so that nothing is erased by age.

@@ -30,7 +30,6 @@ type Info struct {
 	Fsync       string     // the setting fsync
 	Replica     bool       // the setting replica is on
 	Bytes       int64      // size of tables/, log/, history/ and quarantine/
-	TableBytes  int64      // size of tables/, a part of Bytes; the rest is the log and old values
 }
 
 // Source returns the backup name of this copy of the database: the name that is stored in its
@@ -96,10 +95,6 @@ func (i *Info) read(dir *vfs.Dir) error {
 			if file, err := e.Info(); err == nil && file.Mode().IsRegular() {
 				i.Bytes += file.Size()
 			}
-		}
-		if folder == table.Dir {
-			// tables/ is the first folder, so nothing else has been counted yet.
-			i.TableBytes = i.Bytes
 		}
 	}
 	return nil

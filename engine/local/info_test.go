@@ -41,13 +41,13 @@ func TestInfo(t *testing.T) {
 		t.Errorf("InfoOf changed the directory from\n%s\nto\n%s", before, after)
 	}
 	if info.Rev != 162 || info.Time.IsZero() || info.Source == "" || info.HistoryFrom == 0 || info.Fsync != "always" ||
-		info.Bytes != sizeOf("tables")+sizeOf("log")+sizeOf("history")+sizeOf("quarantine") || info.TableBytes != sizeOf("tables") {
+		info.Bytes != sizeOf("tables")+sizeOf("log")+sizeOf("history")+sizeOf("quarantine") {
 		t.Errorf("InfoOf = %+v, want all of it", info)
 	}
 	for _, name := range []string{log.MarkFile, manifest.File, manifest.CopyFile} {
 		fixture.Flip(t, filepath.Join(dir, name), 50, 1)
 	}
-	want := Info{Bytes: info.Bytes, TableBytes: info.TableBytes}
+	want := Info{Bytes: info.Bytes}
 	if got, err := InfoOf(nil, dir); err != nil || got != want {
 		t.Errorf("InfoOf with damaged files = %+v, %v, want %+v", got, err, want)
 	}

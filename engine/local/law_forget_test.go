@@ -17,7 +17,7 @@ import (
 	"kvsh/scripts/search"
 )
 
-// After ForgetDeleted, no file has a value that the keys had up to the revision of the delete. Everything
+// After ForgetSpans, no file has a value that the keys had up to the end of their spans. Everything
 // else reads as before, at every revision, and so do later values of the keys. ForgetEarlier also keeps the values
 // of that revision.
 func TestLawForget(t *testing.T) {
@@ -70,15 +70,20 @@ func TestLawForget(t *testing.T) {
 		if r.IntN(2) == 0 {
 			upTo = model.Rev()
 		}
-		forget := ForgetDeleted
+		keys := []string{"0", "1", "none"}
+		forget := func() error {
+			return ForgetSpans(ctx, dir, func() ([]engine.Span, error) { return wholePastOf("f", keys, upTo), nil }, o)
+		}
 		kept := make(map[string]bool)
 		if r.IntN(2) == 0 {
-			forget = ForgetEarlier
+			forget = func() error {
+				return ForgetEarlier(ctx, dir, "f", keys, func() (engine.Rev, error) { return upTo, nil }, o)
+			}
 			for _, cell := range model.States[upTo] {
 				kept[cell.Value] = true
 			}
 		}
-		if err := forget(ctx, dir, "f", []string{"0", "1", "none"}, func() (engine.Rev, error) { return upTo, nil }, o); err != nil {
+		if err := forget(); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Remove(notes); err != nil {

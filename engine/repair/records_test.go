@@ -17,21 +17,22 @@ import (
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
+	"kvsh/engine/view"
 )
 
 func recordsTest(t *testing.T, dir string, from, to engine.Rev) (all []*repair.Record) {
 	t.Helper()
-	err := repair.Records(t.Context(), nil, dir, from, to, func(r *repair.Record) error {
-		all = append(all, r)
+	err := view.Backward(t.Context(), vfs.At(vfs.OS, dir), from, to, nil, func(r *view.Transaction) error {
+		all = append(all, (*repair.Record)(r.Clone()))
 		return nil
 	})
 	if err != nil {
-		t.Fatalf("Records(%d, %d) = %v", from, to, err)
+		t.Fatalf("Backward(%d, %d) = %v", from, to, err)
 	}
 	return all
 }
 
-// Records yields every transaction once, the newest first, with the same content as Watch. It does
+// view.Backward yields every transaction once, the newest first, with the same content as Watch. It does
 // not need MARK and MANIFEST.
 func TestRecords(t *testing.T) {
 	dir, o := localtest.RichDir(t)
@@ -61,10 +62,10 @@ func TestRecords(t *testing.T) {
 		}
 	}
 	if all[0].Rev != 162 || last > 100 {
-		t.Errorf("Records = revisions %d to %d, want 162 as the newest", all[0].Rev, last)
+		t.Errorf("Backward = revisions %d to %d, want 162 as the newest", all[0].Rev, last)
 	}
 	if got := recordsTest(t, dir, 120, 130); len(got) != 11 || got[0].Rev != 130 || got[10].Rev != 120 {
-		t.Errorf("Records(120, 130) = %d records, want 130 to 120", len(got))
+		t.Errorf("Backward(120, 130) = %d records, want 130 to 120", len(got))
 	}
 	for _, name := range []string{log.MarkFile, manifest.File, manifest.CopyFile} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil {
@@ -80,7 +81,7 @@ func TestRecords(t *testing.T) {
 	}
 }
 
-// If a segment is missing, Records reports a gap and reads the others.
+// If a segment is missing, view.Backward reports a gap and reads the others.
 func TestRecordsGap(t *testing.T) {
 	dir, _ := localtest.RichDir(t)
 	places, _, err := log.List(vfs.At(vfs.OS, dir))
@@ -107,18 +108,18 @@ func TestRecordsGap(t *testing.T) {
 	}
 }
 
-// If old segments are deleted while the log is read, Records ends there without an error.
+// If old segments are deleted while the log is read, view.Backward ends there without an error.
 func TestRecordsWhileHistoryIsForgotten(t *testing.T) {
 	dir, _ := localtest.RichDir(t)
 	last := engine.Rev(0)
-	err := repair.Records(t.Context(), nil, dir, 0, 0, func(r *repair.Record) error {
+	err := view.Backward(t.Context(), vfs.At(vfs.OS, dir), 0, 0, nil, func(r *view.Transaction) error {
 		if last = r.Rev; last == 162 {
 			return os.RemoveAll(filepath.Join(dir, log.HistoryDir))
 		}
 		return nil
 	})
 	if err != nil || last <= 1 {
-		t.Errorf("Records = %v, last revision %d, want no error, and an end where the segments end", err, last)
+		t.Errorf("Backward = %v, last revision %d, want no error, and an end where the segments end", err, last)
 	}
 }
 
