@@ -7,6 +7,8 @@
 // stamp. Each write or delete of a key adds a version of the key. The state at a revision consists
 // of the newest version of each key up to that revision. A store may discard old history, and a
 // read of a state that it no longer keeps fails with engine.ErrHistoryGone.
+//
+// Only the names that docs/go.md and the examples show are stable.
 package history
 
 import (

@@ -7,6 +7,8 @@
 //	progress.Add(ctx, n) // after each n bytes
 //
 // Without a callback, Begin and Add do nothing, so an operation need not check for one.
+//
+// Only the names that docs/go.md and the examples show are stable.
 package progress
 
 import (

@@ -1,6 +1,8 @@
 // Package syncer keeps copies of a database in sync while all of them accept writes. Any two copies
 // can sync. Often each copy syncs with one central copy, the hub.
 //
+// Only the names that docs/go.md and the examples show are stable.
+//
 // # Terms
 //
 //   - The sync metadata of a key describes its latest write: the version, the version vector, the

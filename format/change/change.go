@@ -1,6 +1,6 @@
 // Package change shows people how a value has changed: JSON by field, and text by line. It never decrypts a secret.
 //
-// Only [JSON] is part of the stable API. Other programs should not use the rest of this package.
+// Only the names that docs/go.md and the examples show are stable. Here that is [JSON].
 package change
 
 import (
