@@ -120,8 +120,8 @@ func Label(path string) (string, error) { return filepath.Abs(Clean(path)) }
 // directories, where files must stay in the place that earlier releases gave them.
 func Lexical(path string) string { return filepath.Clean(path) }
 
-// ResolveLinks resolves the symbolic links in a path. The path of a database or a snapshot may be a link,
-// but links inside a database are not followed.
+// ResolveLinks resolves the symbolic links in a path. The path of a database or a snapshot may be
+// a link, but links inside a database are not followed.
 func ResolveLinks(path string) string {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		return real

@@ -32,8 +32,8 @@ func recordsTest(t *testing.T, dir string, from, to engine.Rev) (all []*repair.R
 	return all
 }
 
-// view.Backward yields every transaction once, the newest first, with the same content as Watch. It does
-// not need MARK and MANIFEST.
+// view.Backward yields every transaction once, the newest first, with the same content as Watch.
+// It does not need MARK and MANIFEST.
 func TestRecords(t *testing.T) {
 	dir, o := localtest.RichDir(t)
 	all := recordsTest(t, dir, 0, 0)

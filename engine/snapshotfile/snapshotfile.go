@@ -48,8 +48,8 @@ type Info struct {
 	History    manifest.History    // zero unless the snapshot is from local.DB.WriteSnapshotWithHistory
 }
 
-// describeTable returns the Info of a snapshot, given the properties of its table. It reads no keys, so
-// Info.Keys includes the keys of the reserved families.
+// describeTable returns the Info of a snapshot, given the properties of its table. It reads no
+// keys, so Info.Keys includes the keys of the reserved families.
 func describeTable(path string, i *table.Info) Info {
 	of := manifest.Identity{ID: i.Database, Copy: i.Copy}
 	settings, _ := manifest.DecodeSettings(i.Settings) // Open has checked them

@@ -24,8 +24,8 @@ import (
 // decide whether it is encrypted with age or compressed with gzip.
 //
 // Saving goes through a temporary file, which is synced, read back and verified before it gets its
-// name; see snapshotfile.SaveStream. A machine that saves encrypted snapshots needs no private key for
-// that, because encrypt keeps the key of the one file that it writes.
+// name; see snapshotfile.SaveStream. A machine that saves encrypted snapshots needs no private key
+// for that, because encrypt keeps the key of the one file that it writes.
 
 // A DB is an open database that can be backed up. It is a *local.DB, a wrapper of one such as
 // WithHistory, or a *Server.
