@@ -18,7 +18,7 @@ import (
 var loadLaws = []law{
 	{"Load replaces an existing key, keeps it, or returns an error", loadOnConflict},
 	{"Of several writes of one key, only the last one counts", loadDuplicates},
-	{"Load, DryLoad, and LoadTx in a transaction have the same result", loadEverywhere},
+	{"Load, its dry run, and LoadTx in a transaction have the same result", loadEverywhere},
 	{"If the writes yield an error, Load returns it and writes nothing", loadError},
 	{"A Load that changes nothing makes no revision", loadNothing},
 	{"An invalid write is an error, and nothing is written", loadBadItem},
@@ -109,7 +109,7 @@ func loadDuplicates(e *env) {
 }
 
 // loadEverywhere loads random lists of writes to five keys, so that keys often repeat. It predicts
-// the counts and the new state of each load, and compares them with DryLoad, LoadTx and Load.
+// the counts and the new state of each load, and compares them with a dry run, LoadTx and Load.
 func loadEverywhere(e *env) {
 	r := e.random()
 	state := map[string]engine.Write{} // what the store has
@@ -177,10 +177,10 @@ func loadEverywhere(e *env) {
 			e.wantIn(tx, engine.Range{}, m.entries(engine.Range{})...)
 		}
 
-		// DryLoad and the rolled-back LoadTx must leave the store unchanged for Load.
-		if dry, ok := e.store.(engine.DryLoader); ok {
-			res, err := dry.DryLoad(e.ctx, items(nil, list...), on)
-			check("DryLoad", res, err)
+		// The dry run and the rolled-back LoadTx must leave the store unchanged for Load.
+		if loader, ok := e.store.(engine.Loader); ok {
+			res, err := loader.LoadWith(e.ctx, items(nil, list...), engine.LoadOptions{OnConflict: on, DryRun: true})
+			check("a dry run", res, err)
 		}
 		tx := e.begin()
 		res, err := engine.LoadTx(tx, items(nil, list...), on)

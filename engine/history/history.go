@@ -70,9 +70,12 @@ type Tx interface {
 // A Loader is a Store that can commit any number of writes, on the condition that nobody has
 // committed since the state from which they were computed.
 type Loader interface {
-	// LoadIf is like Load with engine.Replace, but it returns engine.ErrConflict if newest is no longer
-	// the newest revision. Otherwise the new revision is the one after it.
-	LoadIf(ctx context.Context, writes iter.Seq2[engine.Write, error], newest engine.Rev) (engine.LoadResult, error)
+	// LoadWith must honor IfNewest. If such a load commits, its revision is the one after IfNewest.
+	engine.Loader
+
+	// LoadsAnySize does nothing. It tells a Loader from a store such as a server, whose loads take
+	// options too, but are limited in size.
+	LoadsAnySize()
 }
 
 // A Comparer is a Tx that finds the differences to another state of its store without reading all keys.

@@ -144,8 +144,8 @@ func TestUndoRefusesConflictingOptions(t *testing.T) {
 	}
 }
 
-// A store without UpdateLarge commits a large undo with LoadIf.
-func TestLargeUndoFallsBackToLoadIf(t *testing.T) {
+// A store without UpdateLarge commits a large undo with a conditional load.
+func TestLargeUndoFallsBackToConditionalLoad(t *testing.T) {
 	r := newSharedRecord(t)
 	large := strings.Repeat("x", 8<<20) // With its key, this value is over the limit for Update.
 	r.set("lead", large)

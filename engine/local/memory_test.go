@@ -50,8 +50,8 @@ func TestOwnFileSystem(t *testing.T) {
 			}
 		}
 	}
-	if res, err := dbs[1].DryLoad(t.Context(), writes, engine.Replace); res.Added != 99 || err != nil {
-		t.Errorf("DryLoad = %+v, %v, want 99 new keys", res, err)
+	if res, err := dbs[1].LoadWith(t.Context(), writes, engine.LoadOptions{DryRun: true}); res.Added != 99 || err != nil {
+		t.Errorf("a dry run = %+v, %v, want 99 new keys", res, err)
 	}
 	if res, err := dbs[1].Load(t.Context(), writes, engine.Replace); res.Added != 99 || err != nil {
 		t.Errorf("Load = %+v, %v, want 99 new keys", res, err)

@@ -126,8 +126,10 @@ func (s *modelStore) Update(_ context.Context, fn func(engine.Tx) error) error {
 	return nil
 }
 
-func (s *modelStore) LoadIf(_ context.Context, writes iter.Seq2[engine.Write, error], newest engine.Rev) (engine.LoadResult, error) {
-	if newest != s.site().rev {
+func (s *modelStore) LoadsAnySize() {}
+
+func (s *modelStore) LoadWith(_ context.Context, writes iter.Seq2[engine.Write, error], o engine.LoadOptions) (engine.LoadResult, error) {
+	if *o.IfNewest != s.site().rev {
 		return engine.LoadResult{}, engine.ErrConflict
 	}
 	var all []engine.Write

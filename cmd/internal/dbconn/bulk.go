@@ -82,14 +82,14 @@ func (c *Conn) UpdateLarge(
 }
 
 // LoadSparing is like Load with engine.Replace, but leaves an existing key alone if spares returns
-// true for its entry; see local.DB.LoadSparing. It returns engine.ErrUnsupported in a dry run, or
+// true for its entry; see engine.LoadOptions. It returns engine.ErrUnsupported in a dry run, or
 // if CanStream is false.
 func (c *Conn) LoadSparing(ctx context.Context, writes Writes, spares func(engine.Entry) (bool, error)) (engine.LoadResult, WriteResult, error) {
 	if !c.CanStream() || c.options.DryRun {
 		return engine.LoadResult{}, WriteResult{}, engine.ErrUnsupported
 	}
-	db := c.store.(*local.DB)
-	return c.loadNow(func() (engine.LoadResult, error) { return db.LoadSparing(ctx, writes, spares) })
+	o := engine.LoadOptions{Spares: spares}
+	return c.loadNow(func() (engine.LoadResult, error) { return c.store.LoadWith(ctx, writes, o) })
 }
 
 // Undo is history.Undo on the open store, with the column family and the dry run of the options. It
@@ -156,7 +156,7 @@ func (c *Conn) loadDry(ctx context.Context, writes Writes, on engine.OnConflict)
 	if err != nil {
 		return counts, w, err
 	}
-	counts, err = store.DryLoad(ctx, writes, on)
+	counts, err = store.LoadWith(ctx, writes, engine.LoadOptions{OnConflict: on, DryRun: true})
 	if err == nil {
 		c.release(w)
 	}

@@ -25,7 +25,7 @@ import (
 type Store interface {
 	syncer.Store
 	setting.Store
-	engine.DryLoader
+	engine.Loader
 
 	// Replaced reports whether the store has to be opened again, as after a restore.
 	Replaced() bool
