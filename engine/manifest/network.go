@@ -1,8 +1,6 @@
 package manifest
 
 import (
-	"context"
-
 	"kvsh/engine"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
@@ -12,16 +10,6 @@ import (
 // commits then replace the other's without a trace. A database there is safe only if one host at a
 // time writes to it, which kvsh cannot verify. So a first write does not create a database there.
 // The user has to ask for one, as with kvsh init.
-
-type createKey struct{}
-
-// WithCreate returns a context for a call whose purpose is to create a database.
-func WithCreate(ctx context.Context) context.Context {
-	return context.WithValue(ctx, createKey{}, true)
-}
-
-// IsCreateRequested reports whether ctx comes from WithCreate.
-func IsCreateRequested(ctx context.Context) bool { return ctx.Value(createKey{}) != nil }
 
 // A NetworkError means that a write has not created a database, because Path is on a network file
 // system. It is also an engine.ErrUnsupported.

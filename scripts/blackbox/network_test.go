@@ -55,6 +55,8 @@ func TestCreateOnNetwork(t *testing.T) {
 		"kvsh old.kv sync --once --create d.kv",
 		"kvsh e.kv sync --once --create --dry-run old.kv && kvsh e.kv sync --once --create old.kv",
 		`kvsh old.kv sync --once --create -- "$KVSH" f.kv sync --stdio`,
+		"kvsh -d g.kv -k -c 'set k v' -c init -c 'set k v'; kvsh g.kv exists k",
+		"kvsh -d h.kv -k -c 'set k v' -c 'sync --once --create old.kv'; kvsh h.kv exists k",
 	} {
 		if r := run(nfsType, line); r.code != 0 {
 			t.Errorf("%s: status %d, %q, want 0", line, r.code, r.stderr)

@@ -100,8 +100,7 @@ func (c *Conn) createNew(ctx context.Context) error {
 	}
 
 	if db, isLocal := store.(*local.DB); isLocal {
-		_, err := db.ID(manifest.WithInit(ctx)) // This creates the database.
-		return err
+		return db.Init(ctx)
 	}
 	return store.Update(ctx, func(tx engine.Tx) error {
 		// The read makes this transaction conflict with another Create, so that only one commits.

@@ -41,6 +41,10 @@ type OpenKey struct {
 	Table      datafile.Options // how to read a data file, such as a CSV file, as a database
 	Archive    Archive          // applies if this is the first write to a directory
 
+	// CreatesOnNetwork lets a write create a directory on a network file system. It is for commands
+	// that the user has asked to create a database.
+	CreatesOnNetwork bool
+
 	// ReadsCutOffReplica turns off remote.ErrCutOff, so the store may return old data.
 	ReadsCutOffReplica bool
 }
@@ -69,7 +73,7 @@ func OpenStore(key OpenKey, want Access, notify func(engine.Notice)) (Store, err
 
 	o := local.Options{
 		MustExist: want == ToRead, ReadOnly: key.ReadOnly, Wait: key.Wait, OnNotice: notify, Author: key.Author,
-		Background: key.Background,
+		Background: key.Background, CreatesOnNetwork: key.CreatesOnNetwork,
 	}
 	key.Archive.applyTo(&o)
 	db, err := local.Open(key.Path, o)

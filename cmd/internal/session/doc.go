@@ -16,8 +16,6 @@
 //     replace. The load writes nothing if the function fails.
 //   - dbconn.GuardLoads sets a replace check that refuses to replace a secret with plain text.
 //   - dbconn.Unguarded lets both transactions and bulk loads replace a secret with plain text.
-//   - manifest.WithCreate lets a write create a database on a network file system.
-//   - manifest.WithInit marks a new database as created by kvsh init.
 //   - manifest.WithLockWait sets how long a writer waits for the write lock.
 //   - WithoutPreview keeps a dry run from printing its changes.
 //

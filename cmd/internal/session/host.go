@@ -29,6 +29,7 @@ func (h Host) Key() (key dbconn.OpenKey, anyTable bool) {
 		Table: datafile.Options{
 			Fields: strings.Join(set.QueriedFields, datafile.FieldSeparator), Use: set.TableUse, Reading: set.Reading,
 		},
+		CreatesOnNetwork: set.MayCreate,
 	}, !h.dependsOnQuery
 }
 
