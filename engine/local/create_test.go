@@ -13,17 +13,15 @@ import (
 	"kvsh/engine/manifest"
 )
 
-// onLockWait is a context that calls a function when a writer asks it how long to wait for a lock.
+// onLockWait is a context that calls a function when a writer checks it before it takes a lock.
 type onLockWait struct {
 	context.Context
 	call func()
 }
 
-func (c onLockWait) Value(key any) any {
-	if manifest.WithLockWait(context.Background(), 0).Value(key) != nil {
-		c.call()
-	}
-	return c.Context.Value(key)
+func (c onLockWait) Err() error {
+	c.call()
+	return c.Context.Err()
 }
 
 // Even if the path leads elsewhere during the first write, no data is overwritten there.

@@ -141,3 +141,30 @@ func TestSyncDueWhileLocked(t *testing.T) {
 		t.Error("the log is not synced")
 	}
 }
+
+// SetLockWait holds for a commit and for the creation of the database, and only until it is undone.
+func TestSetLockWait(t *testing.T) {
+	ctx, dir := t.Context(), t.TempDir()
+	db := openTest(t, dir, Options{Wait: time.Hour})
+	for _, write := range []string{"the first write", "a later write"} {
+		unlock, err := manifest.LockWriters(ctx, vfs.At(vfs.OS, dir), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		hang := time.AfterFunc(time.Minute, unlock)
+
+		restore := db.SetLockWait(0)
+		if err := fixture.Set(ctx, db, "a"); !errors.Is(err, engine.ErrBusy) || !hang.Stop() {
+			t.Fatalf("%s beside a writer = %v, want ErrBusy at once", write, err)
+		}
+		restore()
+		if got := db.lockWait(); got != time.Hour {
+			t.Errorf("lockWait() = %v after restore, want an hour", got)
+		}
+
+		unlock()
+		if err := fixture.Set(ctx, db, "a"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -16,7 +16,6 @@
 //     replace. The load writes nothing if the function fails.
 //   - dbconn.GuardLoads sets a replace check that refuses to replace a secret with plain text.
 //   - dbconn.Unguarded lets both transactions and bulk loads replace a secret with plain text.
-//   - manifest.WithLockWait sets how long a writer waits for the write lock.
 //   - WithoutPreview keeps a dry run from printing its changes.
 //
 // Three more apply only on a server:
