@@ -38,7 +38,7 @@ func (l *fileLoader) loadBatch(ctx context.Context, batch *importer.Batch) (resu
 		if l.hasLostTarget() {
 			return errEarlierBatchesLost
 		}
-		result, w, err = l.s.DB.Load(ctx, batch.Writes, l.o.OnConflict)
+		result, w, err = l.s.DB.Load(ctx, batch.Writes, l.loadOptions())
 		if err != nil && !batch.IsWhole {
 			return dbconn.FinalError{Err: err}
 		}
@@ -60,7 +60,7 @@ func (l *fileLoader) loadLiveBatch(ctx context.Context, batch *importer.Batch) (
 	if batch.IsWhole {
 		load = l.s.DB.LoadRepeatable
 	}
-	result, w, err := load(ctx, batch.Writes, l.o.OnConflict)
+	result, w, err := load(ctx, batch.Writes, l.loadOptions())
 	if err != nil {
 		return result, w, err
 	}

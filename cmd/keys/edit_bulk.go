@@ -14,7 +14,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
-	"kvsh/engine/table"
+	"kvsh/engine/local"
 	"kvsh/format"
 )
 
@@ -153,10 +153,7 @@ func (e *bulkEdit) execute(ctx context.Context) (result engine.LoadResult, w dbc
 		return result, w, err
 	}
 	isInvolved := func(written, key string) bool { return written == family && isInRange(key) }
-
-	if !e.keyRange.Reverse {
-		ctx = table.WithPresorted(ctx)
-	}
+	o := dbconn.LargeOptions{Local: local.LargeOptions{Presorted: !e.keyRange.Reverse}}
 
 	p := s.StartProgress("edit")
 	defer p.End()
@@ -166,7 +163,7 @@ func (e *bulkEdit) execute(ctx context.Context) (result engine.LoadResult, w dbc
 		if err := e.checkStore(s); err != nil {
 			return err
 		}
-		result, w, err = s.DB.UpdateLarge(ctx, tx, compute, isInvolved)
+		result, w, err = s.DB.UpdateLarge(ctx, tx, compute, isInvolved, o)
 		return err
 	})
 	return result, w, err

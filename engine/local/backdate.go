@@ -16,17 +16,10 @@ import (
 // consists of a time in milliseconds and, in the lowest 16 bits, a counter that orders the commits
 // within one millisecond.
 
-type commitTimeKey struct{}
+// byTheClock is the commit time of a commit that is not backdated.
+var byTheClock time.Time
 
-// WithCommitTime returns a context whose commits are dated t. Expiry still uses the clock. The caller must not pass a time
-// before 1971 or in the future, which the database would take for a wrong clock.
-//
-// If t is before the newest revision or older than history.keep, a commit returns a *TooEarlyError and writes nothing.
-func WithCommitTime(ctx context.Context, t time.Time) context.Context {
-	return context.WithValue(ctx, commitTimeKey{}, t)
-}
-
-// A TooEarlyError means that a commit cannot have the time that WithCommitTime asks for.
+// A TooEarlyError means that a commit cannot have the time that the option CommitTime asks for.
 type TooEarlyError struct {
 	Time   time.Time
 	Newest time.Time // the time of the newest revision; zero if history.keep is the obstacle
@@ -67,11 +60,10 @@ func checkCommitTime(man *manifest.Manifest, newest engine.Stamp, t, now time.Ti
 	return nil
 }
 
-// nextStamp returns the stamp for the commit that follows newest. The stamp has the time of
-// WithCommitTime if ctx carries one, and is based on now otherwise.
-func nextStamp(ctx context.Context, man *manifest.Manifest, newest engine.Stamp, now time.Time) (engine.Stamp, error) {
-	t, isBackdated := ctx.Value(commitTimeKey{}).(time.Time)
-	if !isBackdated {
+// nextStamp returns the stamp for the commit that follows newest. The stamp has the time t, or is
+// based on now if t is byTheClock.
+func nextStamp(man *manifest.Manifest, newest engine.Stamp, t, now time.Time) (engine.Stamp, error) {
+	if t.IsZero() {
 		return newest.Next(now), nil
 	}
 	if err := checkCommitTime(man, newest, t, now); err != nil {

@@ -97,7 +97,7 @@ func (g *Group) Update(ctx context.Context, fn func(engine.Tx) error) (engine.Re
 	}
 	g.writes.Reset()
 	core := &txCore{db: g.db, now: g.db.opts.now(), rev: g.commit.rev, group: g.commit, writes: &g.writes}
-	rev, err := g.commit.addTransaction(ctx, core, func(core *txCore) error { return fn(core.tx(ctx)) })
+	rev, err := g.commit.addTransaction(ctx, core, byTheClock, func(core *txCore) error { return fn(core.tx(ctx)) })
 	if err != nil {
 		return 0, err
 	}

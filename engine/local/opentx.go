@@ -108,7 +108,7 @@ func (t *openTx) commit(ctx context.Context) error {
 
 	// core is a new transaction on the newest state, under the write lock. It takes over the
 	// writes.
-	_, err = t.db.transact(ctx, func(core *txCore) error {
+	_, err = t.db.transact(ctx, byTheClock, func(core *txCore) error {
 		if err := t.checkConflicts(ctx, core); err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"runtime/debug"
+	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/manifest"
@@ -26,6 +27,29 @@ func (db *DB) UpdateLarge(
 	ctx context.Context, read engine.Tx,
 	compute func(engine.Tx) iter.Seq2[engine.Write, error], isInvolved func(family, key string) bool,
 ) (engine.LoadResult, error) {
+	return db.UpdateLargeWith(ctx, read, compute, isInvolved, LargeOptions{})
+}
+
+// LargeOptions are the options of UpdateLargeWith.
+type LargeOptions struct {
+	// Rewrite also writes the keys that already have their new value and expiry, as Update does.
+	// They count as changed.
+	Rewrite bool
+
+	// Presorted promises that the writes belong to one column family, and that their keys are
+	// strictly ascending. They then need no sort.
+	Presorted bool
+
+	// CommitTime backdates the commit, as in engine.LoadOptions.
+	CommitTime time.Time
+}
+
+// UpdateLargeWith is like UpdateLarge, with options.
+func (db *DB) UpdateLargeWith(
+	ctx context.Context, read engine.Tx,
+	compute func(engine.Tx) iter.Seq2[engine.Write, error], isInvolved func(family, key string) bool,
+	o LargeOptions,
+) (engine.LoadResult, error) {
 	reader, ok := read.(*familyTx)
 	if !ok {
 		return engine.LoadResult{}, engine.ErrUnsupported
@@ -44,7 +68,7 @@ func (db *DB) UpdateLarge(
 
 	// Prepare the writes without the lock. That fails with ErrUnavailable if other processes merge
 	// tables faster than compute reads them, in which case it is repeated under the lock.
-	u := largeUpdate{db: db, compute: compute}
+	u := largeUpdate{db: db, opts: o, compute: compute}
 	defer u.discard()
 	err = u.prepare(ctx, reader.txCore)
 	lostTables := errors.Is(err, engine.ErrUnavailable)
@@ -60,7 +84,7 @@ func (db *DB) UpdateLarge(
 	}
 
 	// Under the write lock, prepare the writes again if they are out of date, and commit them.
-	rev, err := db.transact(ctx, func(core *txCore) (err error) {
+	rev, err := db.transact(ctx, o.CommitTime, func(core *txCore) (err error) {
 		isStale := lostTables
 		if !isStale {
 			isStale, err = db.isTouchedSince(ctx, core, reader.logEnd, func(ikey []byte) bool {
@@ -88,17 +112,10 @@ func (db *DB) UpdateLarge(
 	return u.load.result, nil
 }
 
-type rewriteKey struct{}
-
-// WithRewrite returns a context in which UpdateLarge also writes the keys that already have their
-// new value and expiry, as Update does. It counts them as changed.
-func WithRewrite(ctx context.Context) context.Context {
-	return context.WithValue(ctx, rewriteKey{}, true)
-}
-
 // A largeUpdate holds the prepared writes of one call of UpdateLarge.
 type largeUpdate struct {
 	db      *DB
+	opts    LargeOptions
 	compute func(engine.Tx) iter.Seq2[engine.Write, error]
 
 	load   loader              // sorts the writes and counts the result; see load.go
@@ -108,7 +125,7 @@ type largeUpdate struct {
 
 // prepare computes the writes from the state that core reads. They replace the writes of an earlier call.
 func (u *largeUpdate) prepare(ctx context.Context, core *txCore) (err error) {
-	if table.IsPresorted(ctx) {
+	if u.opts.Presorted {
 		return core.retryIfTableVanished(func() error { return u.preparePresorted(ctx, core) })
 	}
 
@@ -182,7 +199,7 @@ func (u *largeUpdate) preparePresorted(ctx context.Context, core *txCore) (err e
 // reset discards the prepared writes, and begins to count afresh.
 func (u *largeUpdate) reset(ctx context.Context) {
 	u.discard()
-	u.load = loader{db: u.db, replaceCheck: engine.ReplaceCheckOf(ctx), rewrites: ctx.Value(rewriteKey{}) != nil}
+	u.load = loader{db: u.db, replaceCheck: engine.ReplaceCheckOf(ctx), rewrites: u.opts.Rewrite}
 }
 
 // addTo adds the prepared writes to the transaction that commits them.

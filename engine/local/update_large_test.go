@@ -79,7 +79,7 @@ func TestLargeUndoBesideUnrelatedWrite(t *testing.T) {
 	}
 }
 
-// UpdateLarge skips a write that changes nothing, unless its context comes from WithRewrite.
+// UpdateLarge skips a write that changes nothing, unless it has the option Rewrite.
 func TestUpdateLargeWithRewrite(t *testing.T) {
 	for _, keys := range []int64{1, 1000} { // as a record, and as tables
 		db := openTest(t, filepath.Join(fixture.Dir(t), "a.kv"), Options{sizes: lawSizes})
@@ -90,16 +90,16 @@ func TestUpdateLargeWithRewrite(t *testing.T) {
 			}
 		}
 		for _, step := range []struct {
-			ctx  context.Context
-			want engine.LoadResult
+			rewrite bool
+			want    engine.LoadResult
 		}{
-			{WithRewrite(t.Context()), engine.LoadResult{Rev: 1, Added: keys}},
-			{t.Context(), engine.LoadResult{Rev: 1, Same: keys}},
-			{WithRewrite(t.Context()), engine.LoadResult{Rev: 2, Changed: keys}},
+			{true, engine.LoadResult{Rev: 1, Added: keys}},
+			{false, engine.LoadResult{Rev: 1, Same: keys}},
+			{true, engine.LoadResult{Rev: 2, Changed: keys}},
 		} {
 			var got engine.LoadResult
-			err := db.View(step.ctx, func(read engine.Tx) (err error) {
-				got, err = db.UpdateLarge(step.ctx, read, compute, func(_, _ string) bool { return true })
+			err := db.View(t.Context(), func(read engine.Tx) (err error) {
+				got, err = db.UpdateLargeWith(t.Context(), read, compute, func(_, _ string) bool { return true }, LargeOptions{Rewrite: step.rewrite})
 				return err
 			})
 			if err != nil || got != step.want {

@@ -1,7 +1,6 @@
 package local
 
 import (
-	"context"
 	"fmt"
 	"iter"
 	"math/rand/v2"
@@ -11,7 +10,6 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/table"
 	"kvsh/scripts/search"
 )
 
@@ -32,7 +30,7 @@ func TestPresortedUpdateEqualsSortedUpdate(t *testing.T) {
 				writes = append(writes, w)
 			}
 
-			got, want := updateLargeWith(table.WithPresorted(t.Context()), t, presorted, writes), updateLargeWith(t.Context(), t, sorted, writes)
+			got, want := updateLargeWith(t, presorted, writes, LargeOptions{Presorted: true}), updateLargeWith(t, sorted, writes, LargeOptions{})
 			if got != want {
 				t.Fatalf("UpdateLarge of %d presorted writes = %+v, want %+v", len(writes), got, want)
 			}
@@ -45,15 +43,15 @@ func TestPresortedUpdateEqualsSortedUpdate(t *testing.T) {
 	})
 }
 
-func updateLargeWith(ctx context.Context, t *testing.T, db *DB, writes []engine.Write) (result engine.LoadResult) {
+func updateLargeWith(t *testing.T, db *DB, writes []engine.Write, o LargeOptions) (result engine.LoadResult) {
 	compute := func(engine.Tx) iter.Seq2[engine.Write, error] {
 		return func(yield func(engine.Write, error) bool) {
 			for i := 0; i < len(writes) && yield(writes[i], nil); i++ {
 			}
 		}
 	}
-	err := db.View(ctx, func(read engine.Tx) (err error) {
-		result, err = db.UpdateLarge(ctx, read, compute, func(_, _ string) bool { return true })
+	err := db.View(t.Context(), func(read engine.Tx) (err error) {
+		result, err = db.UpdateLargeWith(t.Context(), read, compute, func(_, _ string) bool { return true }, o)
 		return err
 	})
 	if err != nil {

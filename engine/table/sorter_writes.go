@@ -41,3 +41,17 @@ func (s *Sorter) AddWrites(ctx context.Context, writes iter.Seq2[engine.Write, e
 	}
 	return nil
 }
+
+// VersionOf returns the version that a write makes, with revision 0. It appends the internal key to
+// buffer, and borrows the value from w.
+func VersionOf(w engine.Write, buffer []byte) Version {
+	v := Version{Key: AppendKey(buffer, w.Family, w.Key), Deleted: w.Delete}
+	if w.Delete {
+		return v
+	}
+	v.Value, v.Size = w.Value, len(w.Value)
+	if !w.Expires.IsZero() {
+		v.Expires = engine.ExpiryMillis(w.Expires)
+	}
+	return v
+}

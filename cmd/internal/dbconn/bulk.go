@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"time"
 
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/remote"
@@ -41,14 +42,20 @@ func (c *Conn) CanStream() bool {
 	return isLocal && c.tx == nil
 }
 
+// LoadOptions are the fields of engine.LoadOptions that a command chooses.
+type LoadOptions struct {
+	OnConflict engine.OnConflict
+	CommitTime time.Time // needs a local store, and no open transaction
+}
+
 // Load is like Update, for any number of writes that do not depend on the database.
-func (c *Conn) Load(ctx context.Context, writes Writes, on engine.OnConflict) (engine.LoadResult, WriteResult, error) {
+func (c *Conn) Load(ctx context.Context, writes Writes, o LoadOptions) (engine.LoadResult, WriteResult, error) {
 	switch {
 	case c.tx != nil:
-		return c.loadInTx(ctx, writes, on)
+		return c.loadInTx(ctx, writes, o.OnConflict)
 	case c.options.DryRun:
 		// Unlike a dry Update, a dry load is allowed with --readonly.
-		return c.loadDry(ctx, writes, on)
+		return c.loadDry(ctx, writes, o.OnConflict)
 	}
 
 	store, err := c.OpenDirect(ToWrite)
@@ -56,7 +63,15 @@ func (c *Conn) Load(ctx context.Context, writes Writes, on engine.OnConflict) (e
 		return engine.LoadResult{}, WriteResult{}, err
 	}
 	writes = c.thenStartArchive(ctx, writes)
-	return c.loadNow(func() (engine.LoadResult, error) { return store.Load(ctx, writes, on) })
+	return c.loadNow(func() (engine.LoadResult, error) {
+		return store.LoadWith(ctx, writes, engine.LoadOptions{OnConflict: o.OnConflict, CommitTime: o.CommitTime})
+	})
+}
+
+// LargeOptions are the options of UpdateLarge. They apply only if it commits by itself, and so not
+// in an open transaction or a dry run.
+type LargeOptions struct {
+	Local local.LargeOptions // a server ignores these
 }
 
 // UpdateLarge is like Load with engine.Replace, for writes that depend on the database. compute
@@ -65,10 +80,10 @@ func (c *Conn) Load(ctx context.Context, writes Writes, on engine.OnConflict) (e
 // compute writes or depends on; see local.DB.UpdateLarge.
 func (c *Conn) UpdateLarge(
 	ctx context.Context, read engine.Tx,
-	compute func(engine.Tx) Writes, isInvolved func(family, key string) bool,
+	compute func(engine.Tx) Writes, isInvolved func(family, key string) bool, o LargeOptions,
 ) (engine.LoadResult, WriteResult, error) {
 	if c.tx != nil || c.options.DryRun {
-		return c.Load(ctx, compute(read), engine.Replace)
+		return c.Load(ctx, compute(read), LoadOptions{OnConflict: engine.Replace})
 	}
 	return c.loadNow(func() (engine.LoadResult, error) {
 		if server, ok := c.store.(remote.Store); ok {
@@ -77,7 +92,7 @@ func (c *Conn) UpdateLarge(
 		if err := c.StartArchive(ctx, c.openedAs.Archive); err != nil {
 			return engine.LoadResult{}, err
 		}
-		return c.store.(*local.DB).UpdateLarge(ctx, read, compute, isInvolved)
+		return c.store.(*local.DB).UpdateLargeWith(ctx, read, compute, isInvolved, o.Local)
 	})
 }
 

@@ -112,9 +112,9 @@ func (c *Conn) begin(ctx context.Context, open func() (Store, error)) (engine.Op
 
 // LoadRepeatable is like Load, for writes that can be read more than once. If the database is
 // replaced before they are committed, it loads them into the new one.
-func (c *Conn) LoadRepeatable(ctx context.Context, writes Writes, on engine.OnConflict) (engine.LoadResult, WriteResult, error) {
+func (c *Conn) LoadRepeatable(ctx context.Context, writes Writes, o LoadOptions) (engine.LoadResult, WriteResult, error) {
 	for retries := 0; ; retries++ {
-		counts, w, err := c.Load(ctx, writes, on)
+		counts, w, err := c.Load(ctx, writes, o)
 
 		if !c.mayRepeat(err) {
 			return counts, w, err

@@ -26,7 +26,7 @@ func TestLoadRepeatableSurvivesAForget(t *testing.T) {
 				c.must(local.Forget(c.ctx, c.path, "", []string{"k"}, local.Options{}))
 			}
 		}
-		counts, _, err := c.LoadRepeatable(c.ctx, writes, engine.Replace)
+		counts, _, err := c.LoadRepeatable(c.ctx, writes, LoadOptions{})
 		if counts.Added != 4 || err != nil {
 			t.Errorf("LoadRepeatable(values of %d bytes) = %+v, %v, want 4 added", size, counts, err)
 		}

@@ -10,8 +10,6 @@
 //   - Session.WithMessage gives the commit a message, and its place in a script.
 //   - engine.WithStampAfter makes the commit's stamp (its hybrid logical clock time) later than the
 //     given one, and so the stamps of all later commits too.
-//   - local.WithCommitTime backdates the commit, as for import --time. The commit fails if the time
-//     is before the newest revision or older than history.keep.
 //   - engine.WithReplaceCheck makes a bulk load call a function for each value that it would
 //     replace. The load writes nothing if the function fails.
 //   - dbconn.GuardLoads sets a replace check that refuses to replace a secret with plain text.
@@ -31,7 +29,6 @@
 //
 //   - progress.With and progress.Begin report progress.
 //   - engine.OnDoubtfulTime reports ambiguous times.
-//   - table.WithPresorted lets a large update skip the sort.
 //   - table.WithVisitor receives the versions that a verification reads.
 //   - store.WithAnswerLimit limits a speculative read.
 //   - query.WithBatchWeight sets the batch size of a scan in tests.
