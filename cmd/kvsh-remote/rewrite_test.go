@@ -67,7 +67,8 @@ func TestOverwriteIgnoresWhatCannotChangeIt(t *testing.T) {
 		db, err := (&serverHooks{now: func() time.Time { return now }}).open(dbconn.OpenKey{Path: server + "/app0", Wait: time.Minute}, nil, nil)
 		must(t, err)
 		defer db.Close()
-		must(t, db.Update(remote.WithOverwrite(t.Context(), remote.Overwrite{}), func(tx engine.Tx) error {
+		must(t, db.Update(t.Context(), func(tx engine.Tx) error {
+			tx.(remote.OverwriteTx).MeanToOverwrite(&remote.Overwrite{})
 			_, err := tx.Count(engine.Range{})
 			now, attempts = now.Add(2*time.Hour), attempts+1
 			return errors.Join(err, tx.Set("u:n", nil))

@@ -71,7 +71,8 @@ func (c *Conn) Load(ctx context.Context, writes Writes, o LoadOptions) (engine.L
 // LargeOptions are the options of UpdateLarge. They apply only if it commits by itself, and so not
 // in an open transaction or a dry run.
 type LargeOptions struct {
-	Local local.LargeOptions // a server ignores these
+	Local     local.LargeOptions // for a local store
+	Overwrite *remote.Overwrite  // for a server; may be nil
 }
 
 // UpdateLarge is like Load with engine.Replace, for writes that depend on the database. compute
@@ -87,7 +88,10 @@ func (c *Conn) UpdateLarge(
 	}
 	return c.loadNow(func() (engine.LoadResult, error) {
 		if server, ok := c.store.(remote.Store); ok {
-			return server.LoadComputed(ctx, compute)
+			return server.LoadComputed(ctx, func(tx engine.Tx) Writes {
+				markOverwrite(tx, o.Overwrite)
+				return compute(tx)
+			})
 		}
 		if err := c.StartArchive(ctx, c.openedAs.Archive); err != nil {
 			return engine.LoadResult{}, err

@@ -1,8 +1,6 @@
 package remote
 
 import (
-	"context"
-
 	"kvsh/engine"
 	"kvsh/format/secret"
 )
@@ -18,17 +16,11 @@ type Overwrite struct {
 	LeavesAlone func(key string) bool
 }
 
-type overwriteKey struct{}
-
-// WithOverwrite returns a context in which a server commits a transaction as an Overwrite. Other stores ignore it.
-func WithOverwrite(ctx context.Context, o Overwrite) context.Context {
-	return context.WithValue(ctx, overwriteKey{}, &o)
-}
-
-// OverwriteOf returns the Overwrite of a context, or nil.
-func OverwriteOf(ctx context.Context) *Overwrite {
-	o, _ := ctx.Value(overwriteKey{}).(*Overwrite)
-	return o
+// An OverwriteTx is a transaction on a server, as its Update and LoadComputed pass it to their
+// functions.
+type OverwriteTx interface {
+	// MeanToOverwrite makes the transaction commit as an Overwrite.
+	MeanToOverwrite(o *Overwrite)
 }
 
 // Ignores reports whether the transaction can still commit after someone else has changed a key

@@ -16,10 +16,8 @@
 //   - dbconn.Unguarded lets both transactions and bulk loads replace a secret with plain text.
 //   - WithoutPreview keeps a dry run from printing its changes.
 //
-// Three more apply only on a server:
+// Two more apply only on a server:
 //
-//   - remote.WithOverwrite says that the transaction need not run again if a key expires, or if
-//     someone changes a key that it overwrites anyway.
 //   - store.asRestore lets a call pass the check that refuses a database with an unfinished
 //     restore.
 //   - store.Store.deliver records whether a request was sent again, and so may have been executed
