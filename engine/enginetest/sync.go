@@ -8,12 +8,10 @@ import (
 	"kvsh/engine/syncer"
 )
 
-// syncLaws check what package syncer needs from a store to merge two copies of a database: stamps
-// (commit times from a hybrid logical clock, see engine.Stamp) that can be pushed past the other
-// copy's stamps, versions that include tombstones, and a stable ID for the copy. Each check gets an
-// empty store in an env; see enginetest.go.
+// syncLaws check what package syncer needs from a store to merge two copies of a database: versions
+// that include tombstones, and a stable ID for the copy. Each check gets an empty store in an env;
+// see enginetest.go.
 var syncLaws = []law{
-	{"A commit and all after it can be made later than a given stamp", stampAfter},
 	{"VersionAt returns the newest version of a key, even if it is a delete or has expired", lastVersion},
 	{"ID is the same at every call", sameID},
 }
@@ -26,27 +24,6 @@ func (e *env) syncStore() syncer.Store {
 		e.Skip("the store is no syncer.Store")
 	}
 	return s
-}
-
-func stampAfter(e *env) {
-	e.set("a", "1")
-	for name, commit := range e.commits() {
-		// Commit after a stamp from a copy whose clock is 30 seconds ahead. The stamp of this
-		// commit must be later than that, and so must the stamp of the next, ordinary commit.
-		before := e.stamp("a")
-		after := before.Next(e.clock.Now().Add(30 * time.Second))
-		e.must(name, commit(engine.WithStampAfter(e.ctx, after)))
-		merged := e.stamp("a")
-		e.set("a", name)
-		if next := e.stamp("a"); merged <= after || next <= merged {
-			e.Errorf("%s after the stamp %d has the stamp %d, and the next commit %d", name, after, merged, next)
-		}
-
-		// Asking for a commit after an old stamp must not move the stamps back.
-		if err := commit(engine.WithStampAfter(e.ctx, before)); err != nil || e.stamp("a") <= merged {
-			e.Errorf("%s after an older stamp = %v, and the stamp goes back to %d", name, err, e.stamp("a"))
-		}
-	}
 }
 
 func lastVersion(e *env) {

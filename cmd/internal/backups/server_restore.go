@@ -171,7 +171,7 @@ func (r *serverRestore) addPendingSyncMetadata(ctx context.Context, withTombston
 // refill restores into a database whose keys were all deleted.
 func (r *serverRestore) refill(ctx context.Context) error {
 	// The new commits get later stamps than the snapshot, even if the clock is behind.
-	return r.server.Refill(engine.WithStampAfter(ctx, r.info.Stamp), func(put putEntry) error {
+	return r.server.Refill(ctx, r.info.Stamp, func(put putEntry) error {
 		if err := r.copyKeys(ctx, liveUserKeysAnd(), put); err != nil {
 			return err
 		}

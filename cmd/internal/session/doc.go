@@ -8,8 +8,6 @@
 // arguments of any call. These functions set them:
 //
 //   - Session.WithMessage gives the commit a message, and its place in a script.
-//   - engine.WithStampAfter makes the commit's stamp (its hybrid logical clock time) later than the
-//     given one, and so the stamps of all later commits too.
 //   - engine.WithReplaceCheck makes a bulk load call a function for each value that it would
 //     replace. The load writes nothing if the function fails.
 //   - dbconn.GuardLoads sets a replace check that refuses to replace a secret with plain text.

@@ -20,15 +20,16 @@ import (
 
 // Refill restores into a database whose keys were all deleted, or starts an unfinished Refill
 // again. fill calls put with the newest version of each key, as transfer.Image.Newest does. The
-// database keeps its history, so the keys are committed as new writes.
-func (s *Store) Refill(ctx context.Context, fill func(put func(engine.Entry) error) error) error {
+// database keeps its history, so the keys are committed as new writes. Their stamps are later than
+// after, even if the clock is behind.
+func (s *Store) Refill(ctx context.Context, after engine.Stamp, fill func(put func(engine.Entry) error) error) error {
 	if err := s.beginCall(ctx); err != nil {
 		return err
 	}
 	defer s.activeCalls.Done()
 
 	r := &refill{store: s, ctx: asRestore(ctx)}
-	if err := r.begin(); err != nil {
+	if err := r.begin(after); err != nil {
 		return err
 	}
 
@@ -56,7 +57,9 @@ type refill struct {
 }
 
 // begin marks the database as unfinished. Another restore that is still running fails at its next transaction.
-func (r *refill) begin() (err error) {
+//
+// Its commit gets a later stamp than after. Stamps only grow, so the following commits do too.
+func (r *refill) begin(after engine.Stamp) (err error) {
 	r.rev, err = r.store.tryOnce(r.ctx, func(t *tx) error {
 		mode, err := t.chooseRestoreMode()
 		if err != nil {
@@ -68,6 +71,7 @@ func (r *refill) begin() (err error) {
 		// With all keys counted as read, a concurrent write to any key is a conflict.
 		t.reads.add(allKeys, nil)
 		t.writes[UnfinishedKey] = mode.marker()
+		t.stampAfter = after
 		return nil
 	})
 	return err
