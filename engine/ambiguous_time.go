@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"fmt"
 	"time"
 )
@@ -30,20 +29,3 @@ type ambiguousTimeError struct{}
 
 func (ambiguousTimeError) Error() string { return "the clock was set back" }
 func (ambiguousTimeError) Unwrap() error { return ErrUnsupported }
-
-type ambiguousTimeKey struct{}
-
-// OnDoubtfulTime returns a context in which a search by time calls report if the time is ambiguous
-// because the clock was set back. That does not make the search fail: it still returns one
-// revision. A caller that is about to discard the revisions after that result should give up if
-// some of them are candidates.
-func OnDoubtfulTime(ctx context.Context, report func(*AmbiguousTimeError)) context.Context {
-	return context.WithValue(ctx, ambiguousTimeKey{}, report)
-}
-
-// reportAmbiguousTime calls the function that OnDoubtfulTime has put into ctx, if there is one.
-func reportAmbiguousTime(ctx context.Context, at time.Time, first, last Rev) {
-	if report, ok := ctx.Value(ambiguousTimeKey{}).(func(*AmbiguousTimeError)); ok {
-		report(&AmbiguousTimeError{At: at, First: first, Last: last})
-	}
-}

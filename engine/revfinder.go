@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"context"
 	"time"
 )
 
@@ -113,8 +112,9 @@ func (f *RevFinder) Needs(next Stamp) bool {
 
 // Find returns the revision at the time, or 0 if the time is before the beginning of history. Call
 // it after the newest commit was added. If the clock was set back near the time, so that another
-// revision may be meant, Find also calls the function that was set by OnDoubtfulTime.
-func (f *RevFinder) Find(ctx context.Context) Rev {
+// revision may be meant, ambiguity lists the candidates. Otherwise it is nil. A caller that is
+// about to discard the revisions after the result should give up if some of them are candidates.
+func (f *RevFinder) Find() (rev Rev, ambiguity *AmbiguousTimeError) {
 	match := f.finalMatch()
 	firstCandidate := cmp.Or(match.firstCandidate, match.rev)
 	lastCandidate := max(match.rev, match.lastCandidate, f.undecided)
@@ -123,13 +123,13 @@ func (f *RevFinder) Find(ctx context.Context) Rev {
 	isPresent := f.now-f.at < time.Second.Milliseconds()
 	isNewestCandidate := lastCandidate == f.last && f.undecided != f.last
 	if isPresent && isNewestCandidate {
-		return f.last
+		return f.last, nil
 	}
 
 	if match.rev != 0 && firstCandidate != lastCandidate {
-		reportAmbiguousTime(ctx, time.UnixMilli(f.at), firstCandidate, lastCandidate)
+		ambiguity = &AmbiguousTimeError{At: time.UnixMilli(f.at), First: firstCandidate, Last: lastCandidate}
 	}
-	return match.rev
+	return match.rev, ambiguity
 }
 
 // finalMatch returns the match after treating the reader's clock as one more commit, made after the

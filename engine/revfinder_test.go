@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -34,10 +33,11 @@ func finderOf(stamps []Stamp, at, now time.Time) *RevFinder {
 
 // describe returns the result of a search as "3", or as "3 of 3-5" if there are other candidates.
 func describe(finder *RevFinder) string {
-	candidates := ""
-	ctx := OnDoubtfulTime(context.Background(), func(e *AmbiguousTimeError) { candidates = fmt.Sprintf(" of %d-%d", e.First, e.Last) })
-	rev := finder.Find(ctx)
-	return fmt.Sprint(rev, candidates)
+	rev, ambiguity := finder.Find()
+	if ambiguity == nil {
+		return fmt.Sprint(rev)
+	}
+	return fmt.Sprintf("%d of %d-%d", rev, ambiguity.First, ambiguity.Last)
 }
 
 // every returns the hours from first to last.

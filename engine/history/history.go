@@ -32,8 +32,7 @@ type Store interface {
 	// returns engine.ErrHistoryGone if t is before the beginning of history, and engine.ErrNotYet
 	// if t is in the future.
 	//
-	// If the clock was set back near t, several revisions may be meant. RevAt still returns one,
-	// and reports the others through ctx, see engine.OnDoubtfulTime.
+	// If the clock was set back near t, several revisions may be meant. RevAt still returns one.
 	RevAt(ctx context.Context, t time.Time) (engine.Rev, error)
 
 	// ViewTime runs fn on the state at time t. The revision is that of RevAt, and

@@ -2,7 +2,6 @@ package local
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -60,7 +59,7 @@ func TestLawSummaryEqualsFullRead(t *testing.T) {
 
 func checkSummary(t *testing.T, db *DB, rev engine.Rev, filter *view.KeyFilter) {
 	t.Helper()
-	selected := slices.DeleteFunc(watchedWrites(t.Context(), t, db, rev), func(w engine.Write) bool {
+	selected := slices.DeleteFunc(watchedWrites(t, db, rev, nil), func(w engine.Write) bool {
 		if filter == nil {
 			return engine.IsReserved(w.Family)
 		}
@@ -68,7 +67,7 @@ func checkSummary(t *testing.T, db *DB, rev engine.Rev, filter *view.KeyFilter) 
 		return !isInRange || (filter.Range.Match != nil && !filter.Range.Match([]byte(w.Key)))
 	})
 	if filter != nil {
-		if got := watchedWrites(view.WithKeyFilter(t.Context(), filter), t, db, rev); !reflect.DeepEqual(got, selected) {
+		if got := watchedWrites(t, db, rev, filter); !reflect.DeepEqual(got, selected) {
 			t.Fatalf("Watch of revision %d with %+v = %d writes, want %d", rev, filter, len(got), len(selected))
 		}
 	}
@@ -93,10 +92,10 @@ func checkSummary(t *testing.T, db *DB, rev engine.Rev, filter *view.KeyFilter) 
 }
 
 // watchedWrites returns the writes that Watch yields for one revision. The result is never nil.
-func watchedWrites(ctx context.Context, t *testing.T, db *DB, rev engine.Rev) []engine.Write {
+func watchedWrites(t *testing.T, db *DB, rev engine.Rev, keys *view.KeyFilter) []engine.Write {
 	t.Helper()
 	writes := []engine.Write{}
-	for commit, err := range db.Watch(ctx, rev-1) {
+	for commit, err := range db.WatchWith(t.Context(), rev-1, WatchOptions{Keys: keys}) {
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,28 +22,28 @@ import (
 // was set back, the time may occur more than once, and the first record of every segment is read.
 
 // revAt returns the last revision that is dated at or before t, among the revisions that core can
-// read.
-func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev, error) {
+// read. It also returns the other candidates, as engine.RevFinder.Find does.
+func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev, *engine.AmbiguousTimeError, error) {
 	first, begin, err := db.oldestReadable(core)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	hasNoCommit := first == 0
 	if t.After(core.now) || hasNoCommit {
-		return 0, history.NoStateAt(t, core.now, first, begin)
+		return 0, nil, history.NoStateAt(t, core.now, first, begin)
 	}
 
 	newest := log.Position{Rev: core.rev}
 	newest.Stamp, err = db.stampOf(core.base, core.rev)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	finder := engine.NewRevFinder(t, core.now, first, begin)
 	if err := db.searchTime(ctx, finder, t, log.Position{Rev: first, Stamp: begin}, newest); err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 
-	found := finder.Find(ctx)
+	found, ambiguity := finder.Find()
 	isBeforeHistory := found == 0
 
 	// A repair may have made up the stamps around the result. That is irrelevant only if the time
@@ -51,13 +51,13 @@ func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev,
 	isInTrimmedHistory := isBeforeHistory && first > 1
 	if !isInTrimmedHistory {
 		if err := core.checkTimeKnown(ctx, t, found); err != nil {
-			return found, err
+			return found, nil, err
 		}
 	}
 	if isBeforeHistory {
-		return 0, history.NoStateAt(t, core.now, first, begin)
+		return 0, nil, history.NoStateAt(t, core.now, first, begin)
 	}
-	return found, nil
+	return found, ambiguity, nil
 }
 
 // searchTime passes the commits after from and up to newest to a finder that searches for t. It

@@ -1,16 +1,12 @@
 package view
 
-import (
-	"context"
-
-	"kvsh/engine"
-)
+import "kvsh/engine"
 
 // The log record of a large commit, such as an import, does not contain its writes. It only refers
 // to the tables that hold them, which may be huge. With the types in this file, the log command
 // asks a local database about such a commit without reading all of it:
 //
-//   - A KeyFilter in the context limits the keys that Watch reads.
+//   - A KeyFilter limits the keys that a watch reads.
 //   - A Summarizer or a ReservedCounter counts writes instead of returning them.
 //
 // The reserved column families, whose names begin with a dot, hold kvsh's own data.
@@ -19,20 +15,6 @@ import (
 type KeyFilter struct {
 	Family string
 	Range  engine.Range // Only its bounds and its Match are used.
-}
-
-type keyFilterKey struct{}
-
-// WithKeyFilter returns a context with which the Watch of a local database reads only the selected
-// keys of a large commit. Other commits keep all their writes. A nil filter selects everything.
-func WithKeyFilter(ctx context.Context, filter *KeyFilter) context.Context {
-	return context.WithValue(ctx, keyFilterKey{}, filter)
-}
-
-// KeyFilterOf returns the filter that was given to WithKeyFilter, or nil.
-func KeyFilterOf(ctx context.Context) *KeyFilter {
-	filter, _ := ctx.Value(keyFilterKey{}).(*KeyFilter)
-	return filter
 }
 
 // A Summary describes writes of a large commit.

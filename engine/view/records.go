@@ -42,21 +42,6 @@ type RecordReader struct {
 	pinned map[engine.Rev]*pinnedSegment // read in place of the files, see PinnedLog
 }
 
-type observerKey struct{}
-
-// WithObserver returns a context that makes the Watch of a local database use observe as its
-// RecordReader.Observe. The caller of Watch thereby learns what engine.Commit leaves out, such as
-// the position of a record, without reading the log again.
-func WithObserver(ctx context.Context, observe func(*log.Piece)) context.Context {
-	return context.WithValue(ctx, observerKey{}, observe)
-}
-
-// ObserverOf returns the function that was given to WithObserver, or nil.
-func ObserverOf(ctx context.Context) func(*log.Piece) {
-	observe, _ := ctx.Value(observerKey{}).(func(*log.Piece))
-	return observe
-}
-
 // AfterRev returns the position after a revision whose checksum and place in the files are unknown.
 // It is a starting point for RecordReader.At.
 func AfterRev(rev engine.Rev) log.Position { return log.Position{Rev: rev, NoSum: true} }

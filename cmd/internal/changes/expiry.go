@@ -12,6 +12,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/local"
 )
 
 // A key expires without a transaction, so two states can differ although nobody has written to it.
@@ -53,7 +54,7 @@ func IntervalOf(ctx context.Context, s *session.Session, from, to engine.Tx) *In
 	if server, ok := store.(remote.Store); ok {
 		in.log = server.Log(ctx, from.Rev()+1, to.Rev())
 	} else if dbpath.IsSnapshot(s.Path()) {
-		in.log = commitsAfter(ctx, store, from.Rev())
+		in.log = commitsAfter(ctx, store, from.Rev(), local.WatchOptions{})
 	}
 	return in
 }

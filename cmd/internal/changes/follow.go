@@ -28,7 +28,7 @@ import (
 // when f returns query.ErrEnough. Any other error ends it too, except for the two interruptions
 // above.
 func FollowCommits(ctx context.Context, s *session.Session, store dbconn.Reader, after engine.Rev, f func(*engine.Commit) error) error {
-	return follow(ctx, s, store, after, func(_ dbconn.Reader, c *remote.Commit) error { return f(&c.Commit) })
+	return follow(ctx, s, store, after, local.WatchOptions{}, func(_ dbconn.Reader, c *remote.Commit) error { return f(&c.Commit) })
 }
 
 // FollowUnerased is FollowCommits for a caller that prints the values or passes them on. It
@@ -37,16 +37,17 @@ func FollowCommits(ctx context.Context, s *session.Session, store dbconn.Reader,
 // remaining writes.
 func FollowUnerased(ctx context.Context, s *session.Session, store dbconn.Reader, after engine.Rev, f func(*engine.Commit) error) error {
 	guard := erasureGuard{path: s.Path()}
-	return follow(ctx, s, store, after, func(store dbconn.Reader, c *remote.Commit) error {
+	return follow(ctx, s, store, after, local.WatchOptions{}, func(store dbconn.Reader, c *remote.Commit) error {
 		return guard.handle(ctx, store, c, func() error { return f(&c.Commit) })
 	})
 }
 
 // follow implements FollowCommits. It also passes f the current store, which changes if the
 // database is replaced. The Replaced function of a commit is nil unless the commit is from a
-// server.
+// server, which ignores o.
 func follow(
-	ctx context.Context, s *session.Session, store dbconn.Reader, after engine.Rev, f func(dbconn.Reader, *remote.Commit) error,
+	ctx context.Context, s *session.Session, store dbconn.Reader, after engine.Rev, o local.WatchOptions,
+	f func(dbconn.Reader, *remote.Commit) error,
 ) error {
 	isWaitAnnounced := false
 
@@ -54,7 +55,7 @@ func follow(
 	// replacement must have the former, and the follower resumes after the latter.
 	seen, stamp := after, stampOf(ctx, store, after)
 	watch := func() error {
-		for change, err := range commitsAfter(ctx, store, after) {
+		for change, err := range commitsAfter(ctx, store, after, o) {
 			if err == nil {
 				seen, stamp = change.Rev, change.Stamp
 				err = f(store, &change)
@@ -99,12 +100,12 @@ func follow(
 }
 
 // commitsAfter yields the commits after a revision, oldest first, and waits for new ones.
-func commitsAfter(ctx context.Context, store dbconn.Reader, after engine.Rev) iter.Seq2[remote.Commit, error] {
+func commitsAfter(ctx context.Context, store dbconn.Reader, after engine.Rev, o local.WatchOptions) iter.Seq2[remote.Commit, error] {
 	if server, ok := store.(remote.Store); ok {
 		return server.Follow(ctx, after)
 	}
 	return func(yield func(remote.Commit, error) bool) {
-		for c, err := range store.Watch(ctx, after) {
+		for c, err := range store.(*local.DB).WatchWith(ctx, after, o) {
 			if !yield(remote.Commit{Commit: c}, err) {
 				return
 			}

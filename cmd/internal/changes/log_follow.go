@@ -160,12 +160,12 @@ func (w *CommitWriter) followRange(ctx context.Context, store dbconn.Reader, spa
 
 	// An engine.Commit lacks details that log prints, such as the position for --raw. So decode
 	// each local record into localTx as the engine reads it, just before the callback below runs.
-	observed := view.WithObserver(view.WithKeyFilter(ctx, w.filter.keys), func(p *log.Piece) {
+	o := local.WatchOptions{Keys: w.filter.keys, Observe: func(p *log.Piece) {
 		decoder.Reset()
 		decoder.Decode(&localTx, p)
-	})
+	}}
 
-	return follow(observed, w.s, store, span.from-1, func(store dbconn.Reader, c *remote.Commit) (err error) {
+	return follow(ctx, w.s, store, span.from-1, o, func(store dbconn.Reader, c *remote.Commit) (err error) {
 		w.store = store
 		r := record{Transaction: &localTx}
 		if c.Replaced != nil {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"iter"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/history"
-	"kvsh/engine/view"
+	"kvsh/engine/local"
 )
 
 // The changes of a transaction come from one of three places, which eachWrite hides from its
@@ -76,7 +78,8 @@ func (w *CommitWriter) eachImportedWrite(ctx context.Context, rev engine.Rev, f 
 
 	// A follower gets the writes of an import from its tables. So follow from rev-1, and stop after
 	// the first commit.
-	return FollowCommits(view.WithKeyFilter(ctx, w.filter.keys), w.s, w.store, rev-1, func(c *engine.Commit) error {
+	o := local.WatchOptions{Keys: w.filter.keys}
+	return follow(ctx, w.s, w.store, rev-1, o, func(_ dbconn.Reader, c *remote.Commit) error {
 		if err := eachOf(c.Writes, f); err != nil {
 			return err
 		}

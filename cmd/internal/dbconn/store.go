@@ -26,6 +26,7 @@ type Store interface {
 	syncer.Store
 	setting.Store
 	engine.Loader
+	Reader
 
 	// Replaced reports whether the store has to be opened again, as after a restore.
 	Replaced() bool

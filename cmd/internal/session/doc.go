@@ -24,10 +24,7 @@
 // The other context values change nothing that is written:
 //
 //   - progress.With and progress.Begin report progress.
-//   - engine.OnDoubtfulTime reports ambiguous times.
 //   - table.WithVisitor receives the versions that a verification reads.
 //   - store.WithAnswerLimit limits a speculative read.
 //   - query.WithBatchWeight sets the batch size of a scan in tests.
-//   - view.WithObserver tells log -f where each record is in the files.
-//   - view.WithKeyFilter lets log skip the other keys of a large commit.
 package session

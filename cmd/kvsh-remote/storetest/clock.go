@@ -9,8 +9,8 @@ import (
 )
 
 // SlowClock checks the search by time in a log in which one commit was made by a clock that is far
-// behind. RevAt must not return that commit, but must report it as a candidate where it may have
-// been the current one. open returns a new database that uses the given clock.
+// behind. The search must not return that commit, but must report it as a candidate where it may
+// have been the current one. open returns a new database that uses the given clock.
 func SlowClock(t *testing.T, open func(now func() time.Time) *store.Store) {
 	t.Helper()
 	start := time.Now().Add(-30 * time.Hour)
@@ -24,13 +24,18 @@ func SlowClock(t *testing.T, open func(now func() time.Time) *store.Store) {
 		}
 	}
 
-	// want is the result of RevAt and the last candidate, which is 0 if the time is not ambiguous.
+	// want is the revision found and the last candidate, which is 0 if the time is not ambiguous.
 	for minutes, want := range map[time.Duration][2]engine.Rev{30: {1, 0}, 90: {2, 3}, 150: {4, 0}} {
-		var other engine.Rev
-		ctx := engine.OnDoubtfulTime(t.Context(), func(e *engine.AmbiguousTimeError) { other = e.Last })
-		rev, err := s.RevAt(ctx, start.Add(minutes*time.Minute))
+		var rev, other engine.Rev
+		err := s.ViewTimeWithAmbiguity(t.Context(), start.Add(minutes*time.Minute), func(tx engine.Tx, ambiguity *engine.AmbiguousTimeError) error {
+			rev = tx.Rev()
+			if ambiguity != nil {
+				other = ambiguity.Last
+			}
+			return nil
+		})
 		if err != nil || [2]engine.Rev{rev, other} != want {
-			t.Errorf("RevAt(minute %d) = %d or %d, %v, want %v", minutes, rev, other, err, want)
+			t.Errorf("ViewTimeWithAmbiguity(minute %d) = %d or %d, %v, want %v", minutes, rev, other, err, want)
 		}
 	}
 }
