@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/kvsh-remote/etcdtest"
 )
 
@@ -67,12 +68,12 @@ func TestSlotsObeyTheLimitAndRecordFailures(t *testing.T) {
 func TestLockFirst(t *testing.T) {
 	onEachServer(t, func(t *testing.T, server string) {
 		url := server + "/queue"
-		fill(t, url, "", locks.MaxCandidates)
+		fill(t, url, "", remote.MaxCandidates)
 		mustRunKvsh(t, "", url, "del", "1")
 		set := locks.Set{Path: url, Server: openStore(t, url)}
-		var candidates []locks.Candidate
-		for i := range locks.MaxCandidates {
-			candidates = append(candidates, locks.Candidate{Name: fmt.Sprint(i), Key: fmt.Sprint("\x00", i)})
+		var candidates []remote.Candidate
+		for i := range remote.MaxCandidates {
+			candidates = append(candidates, remote.Candidate{Name: fmt.Sprint(i), Key: fmt.Sprint("\x00", i)})
 		}
 		first, err := set.Hold(t.Context(), "0", 0)
 		if err != nil {
@@ -101,8 +102,8 @@ func TestLockFirst(t *testing.T) {
 		check(0, 1, "busy", "gone", "held")
 		check(2, 1, "busy", "held")
 		check(4, 3, "held", "held", "held")
-		check(locks.MaxCandidates-1, 16, "held")
-		check(locks.MaxCandidates-1, 1, "busy")
+		check(remote.MaxCandidates-1, 16, "held")
+		check(remote.MaxCandidates-1, 1, "busy")
 		if _, err := set.Hold(t.Context(), "5", 0); err == nil {
 			t.Error("Hold() took a lock that HoldFirst holds")
 		}

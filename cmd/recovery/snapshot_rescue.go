@@ -8,6 +8,7 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 )
@@ -23,7 +24,7 @@ func rescueReplica(ctx context.Context, s *session.Session, target string, o sav
 	}
 	defer store.Close()
 
-	server, err := backups.NewServer(ctx, store.(backups.ServerStore), key.Path)
+	server, err := backups.NewServer(ctx, store.(remote.Backups), key.Path)
 	if errors.Is(err, engine.ErrNoDatabase) {
 		// The master may well have the database.
 		return &exit.Error{Err: cutOff, Hint: notice.Hint("the replica does not have this database, so there is nothing to rescue")}

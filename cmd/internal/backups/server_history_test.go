@@ -7,6 +7,7 @@ import (
 	"iter"
 	"testing"
 
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/manifest"
 	"kvsh/engine/transfer"
@@ -14,7 +15,7 @@ import (
 
 // A fakeStore is a server without keys, whose only commit is revision 1 with the stamp 100.
 type fakeStore struct {
-	ServerStore
+	remote.Backups
 	outline  transfer.Outline
 	erasures []engine.Erasure // what Erasures returns, even if outline lacks them
 	logErr   error            // what EachCommit returns
@@ -61,7 +62,7 @@ func TestHistoryOfRecreatedServer(t *testing.T) {
 		var man manifest.Manifest
 		man.SetProvenance(manifest.Location{}, manifest.Restore{Stamp: test.restored})
 		store := &fakeStore{outline: transfer.Outline{Base: test.base}}
-		server := Server{ServerStore: store, WithHistory: true, settings: man.Settings}
+		server := Server{Backups: store, WithHistory: true, settings: man.Settings}
 		if got, err := server.historySummary(t.Context(), 9); err != nil || got.From != test.wantFrom {
 			t.Errorf("%+v: historySummary() = %v, %v", test, got, err)
 		}
@@ -81,7 +82,7 @@ func TestServerChangesDuringSnapshot(t *testing.T) {
 		"other error":          {fakeStore{logErr: engine.ErrBusy}, engine.ErrBusy, 1},
 		"forget":               {fakeStore{erasures: []engine.Erasure{{First: 1}}}, engine.ErrUnavailable, 1},
 	} {
-		server := Server{ServerStore: &test.store, WithHistory: true}
+		server := Server{Backups: &test.store, WithHistory: true}
 		_, err := WritePlain(t.Context(), &server, io.Discard, engine.Newest)
 		if !errors.Is(err, test.want) || test.store.logReads != test.wantLogReads {
 			t.Errorf("%s: %v after %d reads of the log, want %v after %d", name, err, test.store.logReads, test.want, test.wantLogReads)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/history"
@@ -43,7 +44,7 @@ import (
 //
 // If withHistory is set, the database gets every state in the snapshot, or the error is a
 // transfer.ErrPartialHistory.
-func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, url string, withHistory bool) (backup.Info, error) {
+func RestoreToServer(ctx context.Context, snapshot string, server remote.Backups, url string, withHistory bool) (backup.Info, error) {
 	info, err := verifyUnmapped(ctx, snapshot)
 	if err != nil {
 		return info, err
@@ -78,7 +79,7 @@ func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, u
 var ErrNeedsNewName = errors.New("only a new name can take a history")
 
 // CheckServerTarget is like the server's CanRestore, but also refuses to restore a history into a database that has its own.
-func CheckServerTarget(ctx context.Context, server ServerStore, url string, withHistory bool) (isNew bool, err error) {
+func CheckServerTarget(ctx context.Context, server remote.Backups, url string, withHistory bool) (isNew bool, err error) {
 	isNew, err = server.CanRestore(ctx)
 	if err == nil && withHistory && !isNew {
 		err = fmt.Errorf("%w: %s has been in use, and %w", transfer.ErrPartialHistory, url, ErrNeedsNewName)
@@ -88,7 +89,7 @@ func CheckServerTarget(ctx context.Context, server ServerStore, url string, with
 
 // A serverRestore is the state of RestoreToServer.
 type serverRestore struct {
-	server   ServerStore
+	server   remote.Backups
 	path     string // of the snapshot
 	info     backup.Info
 	reader   *transfer.Reader
@@ -219,7 +220,7 @@ func (r *serverRestore) extendRetention(ctx context.Context) error {
 }
 
 // restoredIdentity returns the identity that makes the database at url a new copy of the database in a snapshot.
-func restoredIdentity(ctx context.Context, snapshot *table.Info, server ServerStore, url string) string {
+func restoredIdentity(ctx context.Context, snapshot *table.Info, server remote.Backups, url string) string {
 	// The error is ignored, because an unfinished restore has no identity to read.
 	text, syncID, _ := server.Identity(ctx)
 	previous := parseServerIdentity(text, syncID, url)

@@ -21,11 +21,11 @@ type unsyncedDeletes map[string]engine.Write
 
 // readUnsyncedDeletes returns the unsynced deletes in the state of a revision.
 func (s *Server) readUnsyncedDeletes(ctx context.Context, rev engine.Rev) (unsyncedDeletes, error) {
-	isSynced, err := syncer.IsSynced(ctx, s.ServerStore)
+	isSynced, err := syncer.IsSynced(ctx, s.Backups)
 	if err != nil || !isSynced {
 		return nil, err
 	}
-	keep, err := setting.KeepOf(ctx, s.ServerStore)
+	keep, err := setting.KeepOf(ctx, s.Backups)
 	if err != nil {
 		return nil, err
 	}

@@ -3,18 +3,9 @@ package locks
 import (
 	"context"
 
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 )
-
-// MaxCandidates is how many locks HoldFirst can choose from. More would not fit in a transaction of etcd.
-const MaxCandidates = 40
-
-// A Candidate is a lock that is worth taking only while a key exists, such as the lock of a job
-// that another worker may already have finished and deleted.
-type Candidate struct {
-	Name string // the name of the lock
-	Key  string // the column family, a NUL and the key
-}
 
 // An Attempt is what HoldFirst found for one candidate. If both fields are nil, the key did not exist.
 type Attempt struct {
@@ -28,9 +19,21 @@ type Attempt struct {
 //
 // The result has an attempt for each candidate up to the last one that was taken, or for all of
 // them if none was taken. As with Hold, the locks outlive ctx.
-func (s Set) HoldFirst(ctx context.Context, candidates []Candidate, n int) ([]Attempt, error) {
+func (s Set) HoldFirst(ctx context.Context, candidates []remote.Candidate, n int) ([]Attempt, error) {
 	if s.Server == nil {
 		return nil, engine.ErrUnsupported
 	}
-	return s.Server.LockFirst(ctx, candidates, min(n, len(candidates)))
+	found, err := s.Server.LockFirst(ctx, candidates, min(n, len(candidates)))
+	if err != nil {
+		return nil, err
+	}
+
+	attempts := make([]Attempt, len(found))
+	for i, a := range found {
+		attempts[i].Busy = a.Busy
+		if a.Lease != nil {
+			attempts[i].Held = leased(a.Lease, a.Release)
+		}
+	}
+	return attempts, nil
 }

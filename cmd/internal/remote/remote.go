@@ -10,8 +10,6 @@ import (
 	"iter"
 	"time"
 
-	"kvsh/cmd/internal/backups"
-	"kvsh/cmd/internal/locks"
 	"kvsh/engine"
 )
 
@@ -20,9 +18,8 @@ var ErrCutOff = errors.New("the replica has lost its master")
 
 // A Store is a database on a server.
 type Store interface {
-	// These two packages cannot import this one, so they declare the methods that they need.
-	backups.ServerStore
-	locks.Server
+	Backups
+	Locker
 
 	// ViewLazily is like View, but saves a round trip.
 	ViewLazily(ctx context.Context, fn func(engine.Tx) error) error

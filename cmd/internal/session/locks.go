@@ -1,10 +1,13 @@
 package session
 
-import "kvsh/cmd/internal/locks"
+import (
+	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/remote"
+)
 
 // Locks returns the named locks of the database. Open the store first, because the locks of a server are taken through it.
 func (s *Session) Locks() locks.Set {
-	server, _ := s.DB.Reader().(locks.Server)
+	server, _ := s.DB.Reader().(remote.Locker)
 	return locks.Set{Path: s.Path(), Server: server, Note: s.warnOfNetwork}
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/remote"
 )
 
 // LockFirst implements store.FirstLocker. It takes up to n of the candidates' locks for the time d,
@@ -22,8 +22,8 @@ import (
 //
 // etcd allows 128 operations along any path into a transaction. Each candidate takes at most three:
 // one at the top to read its holder, and two in its link of the chain. That is the reason for
-// locks.MaxCandidates.
-func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string, d time.Duration) ([]string, error) {
+// remote.MaxCandidates.
+func (b *backend) LockFirst(ctx context.Context, candidates []remote.Candidate, n int, holder string, d time.Duration) ([]string, error) {
 	// The locks can share a lease, because a renewal moves a lock to a new lease, and no lease is
 	// ever revoked.
 	lease, err := b.grantLease(ctx, uint64(d.Seconds()))
@@ -33,7 +33,7 @@ func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n
 
 	// takeOr returns a nested transaction that takes c if it is available, and else runs otherwise.
 	// unchanged(lock, 0) is the condition that the lock's key does not exist.
-	takeOr := func(c locks.Candidate, otherwise []operation) operation {
+	takeOr := func(c remote.Candidate, otherwise []operation) operation {
 		lock := b.prefix + lockPrefix + c.Name
 		m := message(nil).message(txnCondition, unchanged(lock, 0)).message(txnCondition, exists(b.prefix+livePrefix+c.Key))
 		m = appendBranch(m, thenBranch, []operation{put(lock, holder).lease(lease)})

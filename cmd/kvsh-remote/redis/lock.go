@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/kvsh-remote/store"
 )
 
@@ -24,7 +24,7 @@ func (b *backend) Lock(ctx context.Context, name, holder string, d time.Duration
 		// A release is not urgent, so it shares its round trip with other writes.
 		p = b.forWrites()
 	}
-	holders, err := b.lock(ctx, p, []locks.Candidate{{Name: name}}, 1, holder, d)
+	holders, err := b.lock(ctx, p, []remote.Candidate{{Name: name}}, 1, holder, d)
 	if err != nil || holders[0] == holder {
 		return "", err
 	}
@@ -33,13 +33,13 @@ func (b *backend) Lock(ctx context.Context, name, holder string, d time.Duration
 
 // LockFirst implements store.FirstLocker. It takes the first n candidates whose locks are free and
 // whose keys exist, or as many as there are.
-func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string, d time.Duration) ([]string, error) {
+func (b *backend) LockFirst(ctx context.Context, candidates []remote.Candidate, n int, holder string, d time.Duration) ([]string, error) {
 	return b.lock(ctx, b.forWrites(), candidates, n, holder, d)
 }
 
 // lock runs lock.lua, which takes, renews or frees up to n of the candidates' locks. It returns
 // the holder of each lock afterwards, or "" for a free lock.
-func (b *backend) lock(ctx context.Context, p *pipeline, candidates []locks.Candidate, n int, holder string, d time.Duration,
+func (b *backend) lock(ctx context.Context, p *pipeline, candidates []remote.Candidate, n int, holder string, d time.Duration,
 ) (holders []string, err error) {
 	var keys []string
 	args := []any{holder, d.Milliseconds(), b.acks, n}

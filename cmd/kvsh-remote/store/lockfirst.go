@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 )
 
@@ -17,14 +17,12 @@ type FirstLocker interface {
 	// takes at least one if it can, and at most n each time that the request is delivered, so a
 	// resent request may take more. n is between 1 and the number of candidates. holders[i] is the
 	// holder of candidates[i] afterwards, or "" if that lock is free.
-	LockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string, d time.Duration) (holders []string, err error)
+	LockFirst(ctx context.Context, candidates []remote.Candidate, n int, holder string, d time.Duration) (holders []string, err error)
 }
 
 // LockFirst takes up to n of the first candidates that are free, without waiting. It returns an
-// attempt for each candidate up to the last one that it took, or for all if it took none. An
-// attempt has the lock in Held, or names another holder in Busy, or is empty if the key does not
-// exist. locks.Set.HoldFirst calls it.
-func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n int) ([]locks.Attempt, error) {
+// attempt for each candidate up to the last one that it took, or for all if it took none.
+func (s *Store) LockFirst(ctx context.Context, candidates []remote.Candidate, n int) ([]remote.Attempt, error) {
 	for {
 		holder, begin := s.newHolder(), time.Now()
 		holders, err := s.callLockFirst(ctx, candidates, n, holder)
@@ -35,7 +33,7 @@ func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n i
 		// The locks are leases (lock.go). If the answer took so long that too little may be left of
 		// them, free them all and ask again.
 		isFresh := isFreshLease(begin)
-		attempts := make([]locks.Attempt, len(candidates))
+		attempts := make([]remote.Attempt, len(candidates))
 		end, taken := len(candidates), 0
 		// surplus has the locks to give back. A request that was sent twice may have taken more
 		// than n.
@@ -49,7 +47,7 @@ func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n i
 			case taken == n || !isFresh:
 				surplus = append(surplus, c.Name)
 			default:
-				attempts[i].Held = locks.Leased(s.keepLock(context.WithoutCancel(ctx), c.Name, holder, begin))
+				attempts[i].Lease, attempts[i].Release = s.keepLock(context.WithoutCancel(ctx), c.Name, holder, begin)
 				end, taken = i+1, taken+1
 			}
 		}
@@ -63,7 +61,7 @@ func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n i
 
 // callLockFirst is FirstLocker.LockFirst. If there is no answer, it tries to free whichever locks
 // the server has granted.
-func (s *Store) callLockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string) (holders []string, err error) {
+func (s *Store) callLockFirst(ctx context.Context, candidates []remote.Candidate, n int, holder string) (holders []string, err error) {
 	err = s.evenIfReplaced(func(b Backend) (err error) {
 		locker, ok := unguarded(b).(FirstLocker)
 		if !ok {

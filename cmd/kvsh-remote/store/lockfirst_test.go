@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/remote"
 )
 
 // A greedyServer grants every candidate, as a request may do that is delivered several times. Then it calls answer.
@@ -15,7 +15,7 @@ type greedyServer struct {
 	answer func() error
 }
 
-func (s greedyServer) LockFirst(ctx context.Context, candidates []locks.Candidate, _ int, holder string, d time.Duration) ([]string, error) {
+func (s greedyServer) LockFirst(ctx context.Context, candidates []remote.Candidate, _ int, holder string, d time.Duration) ([]string, error) {
 	for _, c := range candidates {
 		if _, err := s.Lock(ctx, c.Name, holder, d); err != nil {
 			return nil, err
@@ -41,7 +41,7 @@ func TestLockFirstAfterTrouble(t *testing.T) {
 				c.delay = 0
 				return c.err
 			}}, Options{})
-			attempts, _ := s.LockFirst(t.Context(), []locks.Candidate{{Name: "a"}, {Name: "b"}}, 1)
+			attempts, _ := s.LockFirst(t.Context(), []remote.Candidate{{Name: "a"}, {Name: "b"}}, 1)
 			held := 0
 			for _, until := range server.until {
 				if time.Now().Before(until) {
@@ -52,7 +52,7 @@ func TestLockFirstAfterTrouble(t *testing.T) {
 				t.Errorf("%s: LockFirst() returns %d locks and the server has %d, want %d", name, len(attempts), held, c.wantHeld)
 			}
 			for _, a := range attempts {
-				a.Held.Release()
+				a.Release()
 			}
 		})
 	}

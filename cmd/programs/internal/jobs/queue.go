@@ -10,6 +10,7 @@ import (
 
 	"kvsh/cmd/internal/locks"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/manifest"
 )
@@ -249,7 +250,7 @@ func (q *Queue) watch(ctx context.Context) <-chan arrival {
 	ahead := 0
 	if q.server() != nil {
 		// Let arrivals pile up, so that one call to the server can lock the jobs of many commits.
-		ahead = locks.MaxCandidates
+		ahead = remote.MaxCandidates
 	}
 	arrivals := make(chan arrival, ahead)
 	commits := q.db.Watch(ctx, q.rev)

@@ -138,7 +138,7 @@ func (w *Worker) lockOldest(ctx context.Context) ([]*claim, error) {
 	wanted := min(w.room(), maxClaims)
 	offered := wanted
 	if w.hasRivals {
-		offered = locks.MaxCandidates
+		offered = remote.MaxCandidates
 	}
 
 	var attempts []locks.Attempt
@@ -158,10 +158,10 @@ func (w *Worker) lockOldest(ctx context.Context) ([]*claim, error) {
 // candidates returns the locks of up to n jobs that pop would return next. It stops early once the
 // keys exceed maxCandidateBytes, or at a key that is queued twice, because HoldFirst needs distinct
 // names.
-func (q *Queue) candidates(n int) (all []locks.Candidate) {
+func (q *Queue) candidates(n int) (all []remote.Candidate) {
 	size := 0
 	for _, j := range q.peek(n) {
-		c := locks.Candidate{Name: q.lockName(j.key), Key: q.family + "\x00" + j.key}
+		c := remote.Candidate{Name: q.lockName(j.key), Key: q.family + "\x00" + j.key}
 		if size > maxCandidateBytes || slices.Contains(all, c) {
 			break
 		}
@@ -271,6 +271,6 @@ func (w *Worker) finishRecording(ctx context.Context, r recording) error {
 
 // hasEventsToBatch reports whether an event is pending that lets the next call to the server lock more jobs.
 func (w *Worker) hasEventsToBatch() bool {
-	hasArrival := len(w.events.arrivals) > 0 && w.queue.ready() < locks.MaxCandidates
+	hasArrival := len(w.events.arrivals) > 0 && w.queue.ready() < remote.MaxCandidates
 	return hasArrival || len(w.events.ended)+len(w.events.recorded) > 0
 }

@@ -14,6 +14,7 @@ import (
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/locks"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/manifest"
@@ -93,9 +94,9 @@ func TestWorkerReturnsToALockedJob(t *testing.T) {
 // A leasingDatabase has leases for locks, as a server does. It loses the first lease during the read that follows it.
 type leasingDatabase struct {
 	testDatabase
-	locks.Server // for the methods that the worker does not call
-	leases       int
-	loseLease    context.CancelFunc
+	remote.Locker // for the methods that the worker does not call
+	leases        int
+	loseLease     context.CancelFunc
 }
 
 func (db *leasingDatabase) Locks() locks.Set { return locks.Set{Path: db.path, Server: db} }
