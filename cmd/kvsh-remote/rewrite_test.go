@@ -13,6 +13,7 @@ import (
 	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/engine"
+	"kvsh/format/secret"
 	"kvsh/scripts/search"
 )
 
@@ -68,7 +69,7 @@ func TestOverwriteIgnoresWhatCannotChangeIt(t *testing.T) {
 		must(t, err)
 		defer db.Close()
 		must(t, db.Update(t.Context(), func(tx engine.Tx) error {
-			tx.(remote.OverwriteTx).MeanToOverwrite(&remote.Overwrite{})
+			tx.(remote.OverwriteTx).MeanToOverwrite(&remote.Overwrite{}, secret.Is)
 			_, err := tx.Count(engine.Range{})
 			now, attempts = now.Add(2*time.Hour), attempts+1
 			return errors.Join(err, tx.Set("u:n", nil))

@@ -10,6 +10,7 @@ import (
 
 	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/charset"
@@ -61,6 +62,7 @@ var engineCodes = []struct {
 	{engine.ErrNotYet, No},
 	{engine.ErrHistoryGone, No},
 	{engine.ErrUnavailable, IO},
+	{remote.ErrEvicts, Refused},
 	{secret.ErrSecret, Refused},
 	{secret.ErrPlainOverSecret, Refused},
 	{secret.ErrWrongIdentity, Refused},

@@ -1,9 +1,6 @@
 package remote
 
-import (
-	"kvsh/engine"
-	"kvsh/format/secret"
-)
+import "kvsh/engine"
 
 // An Overwrite describes a transaction that gives keys the values of an input, as import and
 // restore do.
@@ -19,18 +16,19 @@ type Overwrite struct {
 // An OverwriteTx is a transaction on a server, as its Update and LoadComputed pass it to their
 // functions.
 type OverwriteTx interface {
-	// MeanToOverwrite makes the transaction commit as an Overwrite.
-	MeanToOverwrite(o *Overwrite)
+	// MeanToOverwrite makes the transaction commit as an Overwrite. isProtected reports whether a
+	// value, such as a secret, must not be replaced unless the transaction has seen it.
+	MeanToOverwrite(o *Overwrite, isProtected func(value []byte) bool)
 }
 
 // Ignores reports whether the transaction can still commit after someone else has changed a key
 // that it has read. e is the new version of the key, and isOverwritten says whether the transaction
-// writes that key.
-func (o *Overwrite) Ignores(e engine.Entry, isOverwritten bool) bool {
+// writes that key. isProtected is the argument of MeanToOverwrite.
+func (o *Overwrite) Ignores(e engine.Entry, isOverwritten bool, isProtected func(value []byte) bool) bool {
 	if isOverwritten {
 		// If the key has become a secret, run again, so that the check against replacing a secret
 		// with plain text sees it.
-		return !secret.Is(e.Value)
+		return !isProtected(e.Value)
 	}
 	return o.LeavesAlone != nil && o.LeavesAlone(e.Key)
 }

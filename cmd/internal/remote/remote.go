@@ -13,8 +13,13 @@ import (
 	"kvsh/engine"
 )
 
-// ErrCutOff means that the server is a replica that has lost its master, and so may have old data.
-var ErrCutOff = errors.New("the replica has lost its master")
+var (
+	// ErrCutOff means that the server is a replica that has lost its master, and so may have old data.
+	ErrCutOff = errors.New("the replica has lost its master")
+
+	// ErrEvicts means that no database was created, because the server may evict its keys.
+	ErrEvicts = errors.New("a new database would not be safe on this server, which evicts keys")
+)
 
 // A Store is a database on a server.
 type Store interface {

@@ -2,9 +2,10 @@ package redis
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/kvsh-remote/store"
 )
 
@@ -43,8 +44,7 @@ func (b *backend) CheckCreate(ctx context.Context) error {
 	if err != nil || head.Newest > 0 || policy == "" {
 		return err
 	}
-	return exit.Refusedf("a new database would not be safe on this server, which evicts keys (maxmemory-policy is %s)", policy).
-		WithHint("set its maxmemory-policy to noeviction; if the data may be lost, add the option eviction=allow to the URL, as in redis://HOST/NAME?eviction=allow")
+	return fmt.Errorf("%w (maxmemory-policy is %s)", remote.ErrEvicts, policy)
 }
 
 // tellOfEviction tells the user if the server may evict the database, which exists.
