@@ -9,9 +9,9 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/engine/remote/prefetch"
 	"kvsh/format/secret"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/engine/remote/prefetch"
 	"kvsh/format/field"
 	"kvsh/format/secret"
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/kvsh-remote/etcdtest"
-	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/engine/remote/etcdtest"
+	"kvsh/engine/remote/redistest"
 	"kvsh/scripts/search"
 )
 

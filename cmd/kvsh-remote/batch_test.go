@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/kvsh-remote/etcdtest"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/remote/etcdtest"
 )
 
 // Work that need not be atomic is divided into requests that etcd accepts.

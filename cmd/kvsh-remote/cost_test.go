@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/prefetch"
-	"kvsh/cmd/kvsh-remote/storetest"
 	"kvsh/engine"
+	"kvsh/engine/remote/prefetch"
+	"kvsh/engine/remote/storetest"
 	"kvsh/scripts/testenv"
 )
 

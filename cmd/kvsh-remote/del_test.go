@@ -11,7 +11,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"
 	"kvsh/cmd/internal/terminal"
-	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/engine/remote/redistest"
 )
 
 // After FLUSHALL, the revisions begin again, so a new key seems older than the question.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/kvsh-remote/storetest"
 	"kvsh/engine"
+	"kvsh/engine/remote/storetest"
 )
 
 // diff tells expiries from writes without a round trip for each key.

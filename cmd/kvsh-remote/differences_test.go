@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/engine/remote/redistest"
 )
 
 // documentedDifferences returns the command lines in the manual's table of differences, and whether each is refused.

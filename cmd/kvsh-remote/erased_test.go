@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/kvsh-remote/etcd"
-	"kvsh/cmd/kvsh-remote/etcdtest"
-	"kvsh/cmd/kvsh-remote/redis"
-	"kvsh/cmd/kvsh-remote/redistest"
-	"kvsh/cmd/kvsh-remote/store"
-	"kvsh/cmd/kvsh-remote/storetest"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/remote/etcd"
+	"kvsh/engine/remote/etcdtest"
+	"kvsh/engine/remote/redis"
+	"kvsh/engine/remote/redistest"
+	"kvsh/engine/remote/store"
+	"kvsh/engine/remote/storetest"
 )
 
 // Concurrent calls of forget all record their erasures, and the record ends with the history.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/engine/remote/redistest"
 )
 
 // No command creates a database on a server that may evict it, unless the URL allows that.

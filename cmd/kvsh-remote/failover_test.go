@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/kvsh-remote/etcdtest"
-	"kvsh/cmd/kvsh-remote/redistest"
-	"kvsh/cmd/kvsh-remote/storetest"
+	"kvsh/engine/remote/etcdtest"
+	"kvsh/engine/remote/redistest"
+	"kvsh/engine/remote/storetest"
 )
 
 // Through a kill, a restart from an older state and a failover, each long-running command goes on or ends with a clear error.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/kvsh-remote/etcd"
-	"kvsh/cmd/kvsh-remote/redis"
-	"kvsh/cmd/kvsh-remote/store"
+	"kvsh/engine/remote/etcd"
+	"kvsh/engine/remote/redis"
+	"kvsh/engine/remote/store"
 )
 
 // A pausingRewriter calls pause between a read of the log and each rewrite.

@@ -9,10 +9,10 @@ import (
 	"kvsh/cmd"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/terminal"
-	"kvsh/cmd/kvsh-remote/etcd"
-	"kvsh/cmd/kvsh-remote/redis"
-	"kvsh/cmd/kvsh-remote/store"
 	"kvsh/engine"
+	"kvsh/engine/remote/etcd"
+	"kvsh/engine/remote/redis"
+	"kvsh/engine/remote/store"
 )
 
 // serverHooks let a test act between the calls that a command makes to a real server, and count those calls.

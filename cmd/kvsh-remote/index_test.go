@@ -10,15 +10,15 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/prefetch"
-	"kvsh/cmd/kvsh-remote/etcd"
-	"kvsh/cmd/kvsh-remote/etcdtest"
-	"kvsh/cmd/kvsh-remote/redis"
-	"kvsh/cmd/kvsh-remote/redistest"
-	"kvsh/cmd/kvsh-remote/store"
-	"kvsh/cmd/kvsh-remote/storetest"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/remote/etcd"
+	"kvsh/engine/remote/etcdtest"
+	"kvsh/engine/remote/prefetch"
+	"kvsh/engine/remote/redis"
+	"kvsh/engine/remote/redistest"
+	"kvsh/engine/remote/store"
+	"kvsh/engine/remote/storetest"
 	"kvsh/scripts/search"
 )
 

@@ -7,9 +7,9 @@ import (
 	"kvsh/cmd"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/lawtest"
-	"kvsh/cmd/kvsh-remote/etcdtest"
-	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/engine"
+	"kvsh/engine/remote/etcdtest"
+	"kvsh/engine/remote/redistest"
 )
 
 func TestLawsOnRedis(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 
 	"kvsh/cmd"
 	"kvsh/cmd/internal/changes"
-	"kvsh/cmd/kvsh-remote/etcdtest"
-	"kvsh/cmd/kvsh-remote/redistest"
-	"kvsh/cmd/kvsh-remote/storetest"
+	"kvsh/engine/remote/etcdtest"
+	"kvsh/engine/remote/redistest"
+	"kvsh/engine/remote/storetest"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )

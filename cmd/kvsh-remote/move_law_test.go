@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/kvsh-remote/etcdtest"
-	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/engine/remote/etcdtest"
+	"kvsh/engine/remote/redistest"
 	"kvsh/scripts/search"
 )
 

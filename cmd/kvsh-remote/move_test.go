@@ -13,15 +13,15 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/kvsh-remote/etcdtest"
-	"kvsh/cmd/kvsh-remote/redistest"
-	"kvsh/cmd/kvsh-remote/store"
-	"kvsh/cmd/kvsh-remote/storetest"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/engine/remote/etcdtest"
+	"kvsh/engine/remote/redistest"
+	"kvsh/engine/remote/store"
+	"kvsh/engine/remote/storetest"
+	"kvsh/engine/remote/transfer"
 	"kvsh/engine/setting"
-	"kvsh/engine/transfer"
 	"kvsh/scripts/search"
 )
 

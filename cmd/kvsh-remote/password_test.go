@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/engine/remote/redistest"
 )
 
 func TestPasswordFor(t *testing.T) {

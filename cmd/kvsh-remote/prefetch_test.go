@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/kvsh-remote/redistest"
-	"kvsh/cmd/kvsh-remote/storetest"
+	"kvsh/engine/remote/redistest"
+	"kvsh/engine/remote/storetest"
 )
 
 // numberedText joins the texts that format makes of the numbers below n.

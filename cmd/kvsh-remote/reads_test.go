@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/remote/redistest"
 )
 
 // Reads and dry runs need only read access, and attempt no write, before and after the first sync.

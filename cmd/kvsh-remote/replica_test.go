@@ -9,10 +9,10 @@ import (
 	"syscall"
 	"testing"
 
-	"kvsh/cmd/internal/remote"
-	"kvsh/cmd/kvsh-remote/redistest"
-	"kvsh/cmd/kvsh-remote/storetest"
 	"kvsh/engine"
+	"kvsh/engine/remote"
+	"kvsh/engine/remote/redistest"
+	"kvsh/engine/remote/storetest"
 )
 
 // cutOff makes a server the replica of a master that cannot be reached.

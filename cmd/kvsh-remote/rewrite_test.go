@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/remote"
-	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/engine"
+	"kvsh/engine/remote"
+	"kvsh/engine/remote/redistest"
 	"kvsh/format/secret"
 	"kvsh/scripts/search"
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/engine/remote/redistest"
 )
 
 // A sheet revives no record in its own database, but adds that record to another on the same server.

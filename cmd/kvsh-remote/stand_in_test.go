@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/engine/remote/redistest"
 )
 
 // After a server has lost a database, its backup job fails until the user follows the hint.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/kvsh-remote/etcdtest"
-	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/engine/remote/etcdtest"
+	"kvsh/engine/remote/redistest"
 )
 
 // A textServer is a server whose data can be saved and loaded as text. It does not use kvsh's own

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/kvsh-remote/redistest"
-	"kvsh/cmd/kvsh-remote/store"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/remote/redistest"
+	"kvsh/engine/remote/store"
 	"kvsh/engine/syncer"
 )
 

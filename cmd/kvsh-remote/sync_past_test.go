@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/remote/redistest"
 	"kvsh/engine/syncer"
 	"kvsh/scripts/search"
 )

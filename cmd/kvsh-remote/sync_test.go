@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/engine/remote/redistest"
 	"kvsh/scripts/search"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/locks"
-	"kvsh/cmd/internal/remote"
-	"kvsh/cmd/kvsh-remote/etcdtest"
+	"kvsh/engine/remote"
+	"kvsh/engine/remote/etcdtest"
 )
 
 func TestWorkersShareAQueueCheaply(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/families"
 	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/remote"
 	"kvsh/engine/setting"
 	"kvsh/format"
 

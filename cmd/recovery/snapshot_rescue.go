@@ -8,9 +8,9 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/engine/remote"
 )
 
 // rescueReplica saves the database of a Redis replica that has lost its master to a file or to

@@ -11,9 +11,9 @@ import (
 	"kvsh/engine/history"
 	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
+	"kvsh/engine/remote/transfer"
 	"kvsh/engine/snapshotfile"
 	"kvsh/engine/table"
-	"kvsh/engine/transfer"
 )
 
 // This file saves a snapshot with history of a Server, which is a database on Redis or etcd. The

@@ -7,10 +7,10 @@ import (
 	"iter"
 	"testing"
 
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/manifest"
-	"kvsh/engine/transfer"
+	"kvsh/engine/remote"
+	"kvsh/engine/remote/transfer"
 )
 
 // A fakeStore is a server without keys, whose only commit is revision 1 with the stamp 100.

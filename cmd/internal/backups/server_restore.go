@@ -11,18 +11,18 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
+	"kvsh/engine/remote"
+	"kvsh/engine/remote/transfer"
 	"kvsh/engine/setting"
 	"kvsh/engine/snapshotfile"
 	"kvsh/engine/syncer"
 	"kvsh/engine/table"
-	"kvsh/engine/transfer"
 )
 
 // This file restores a snapshot to a database on a Redis or etcd server. The target must have no

@@ -5,10 +5,10 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/remote/transfer"
 	"kvsh/engine/setting"
 	"kvsh/engine/syncer"
 	"kvsh/engine/table"
-	"kvsh/engine/transfer"
 )
 
 // The state in a snapshot has no tombstones. If a key was deleted or has expired since the last

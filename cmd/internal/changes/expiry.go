@@ -8,11 +8,11 @@ import (
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/engine/remote"
 )
 
 // A key expires without a transaction, so two states can differ although nobody has written to it.

@@ -9,10 +9,10 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
-	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/remote"
 )
 
 // A follower, such as log -f or watch, reads each transaction as it is committed. It may run for

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/engine/remote"
 )
 
 // An erasureGuard keeps a follower, such as log -f, from printing values that the forget command

@@ -7,10 +7,10 @@ import (
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/query/search"
-	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/log"
+	"kvsh/engine/remote"
 	"kvsh/engine/view"
 	"kvsh/format"
 	"kvsh/format/secret"

@@ -10,10 +10,10 @@ import (
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/query"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/engine/log"
+	"kvsh/engine/remote"
 	"kvsh/engine/repair"
 	"kvsh/engine/view"
 )

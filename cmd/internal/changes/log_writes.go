@@ -7,10 +7,10 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/query"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/engine/remote"
 )
 
 // The changes of a transaction come from one of three places, which eachWrite hides from its

@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
+	"kvsh/engine/remote"
 )
 
 // A VersionReader reads the versions of a key, and the commits that wrote them.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/engine/remote"
 )
 
 // This file has the writes that may be too large for Update, which keeps a transaction in memory.

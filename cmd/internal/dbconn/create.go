@@ -6,11 +6,11 @@ import (
 	"io/fs"
 
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
+	"kvsh/engine/remote"
 	"kvsh/engine/vfs"
 
 	"golang.org/x/sys/unix"

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"kvsh/cmd/internal/prefetch"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/remote/prefetch"
 )
 
 // In a dry run, Update executes a write in a real transaction, and then rolls it back. For the

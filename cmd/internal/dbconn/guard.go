@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"kvsh/cmd/internal/prefetch"
 	"kvsh/engine"
+	"kvsh/engine/remote/prefetch"
 	"kvsh/format/secret"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"iter"
 
-	"kvsh/cmd/internal/prefetch"
 	"kvsh/engine"
+	"kvsh/engine/remote/prefetch"
 	"kvsh/engine/table"
 )
 

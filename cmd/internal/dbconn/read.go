@@ -11,11 +11,11 @@ import (
 	"kvsh/cmd/internal/dbconn/past"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/engine/remote"
 	"kvsh/engine/syncer"
 )
 

@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"time"
 
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/manifest"
+	"kvsh/engine/remote"
 )
 
 // Commands such as forget and restore --replace put a new database at the path of the old one, and a store that is still

@@ -9,9 +9,7 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/traces"
 	"kvsh/engine"
@@ -19,6 +17,8 @@ import (
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
+	"kvsh/engine/remote"
+	"kvsh/engine/remote/prefetch"
 	"kvsh/engine/syncer"
 	"kvsh/format"
 )

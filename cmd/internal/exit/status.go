@@ -10,8 +10,8 @@ import (
 
 	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
+	"kvsh/engine/remote"
 	"kvsh/format"
 	"kvsh/format/charset"
 	"kvsh/format/files"

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"kvsh/cmd/internal/prefetch"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/remote/prefetch"
 	"kvsh/engine/table"
 )
 

@@ -3,8 +3,8 @@ package locks
 import (
 	"context"
 
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
+	"kvsh/engine/remote"
 )
 
 // An Attempt is what HoldFirst found for one candidate. If both fields are nil, the key did not exist.

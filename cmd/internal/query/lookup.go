@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
+	"kvsh/engine/remote/prefetch"
 )
 
 // KeysHint is the hint for an export with several operands, if they cannot all be taken as keys.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/prefetch"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
+	"kvsh/engine/remote"
+	"kvsh/engine/remote/prefetch"
 	"kvsh/format/secret"
 )
 

@@ -2,7 +2,7 @@ package session
 
 import (
 	"kvsh/cmd/internal/locks"
-	"kvsh/cmd/internal/remote"
+	"kvsh/engine/remote"
 )
 
 // Locks returns the named locks of the database. Open the store first, because the locks of a server are taken through it.

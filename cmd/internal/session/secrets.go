@@ -12,9 +12,9 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/remote"
 	"kvsh/format"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"kvsh/cmd/internal/locks"
 	"kvsh/cmd/internal/query"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/manifest"
+	"kvsh/engine/remote"
 )
 
 // FailedPrefix is put before the key of a job whose last try has failed.

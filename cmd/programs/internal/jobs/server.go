@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/locks"
-	"kvsh/cmd/internal/prefetch"
-	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
+	"kvsh/engine/remote"
+	"kvsh/engine/remote/prefetch"
 )
 
 // If the database is on a server (Redis or etcd), round trips decide how fast a queue drains. So

@@ -14,10 +14,10 @@ import (
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/locks"
 	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/manifest"
+	"kvsh/engine/remote"
 	"kvsh/scripts/testenv"
 )
 

@@ -1,6 +1,6 @@
 package server
 
-import "kvsh/cmd/internal/prefetch"
+import "kvsh/engine/remote/prefetch"
 
 // announceKeys tells the store which keys a command such as MGET is about to read. A store on Redis
 // or etcd then fetches them in batches, and not one by one. For other stores and commands, it does
