@@ -1,6 +1,5 @@
 // Package shell runs lines of commands, from a script or from the interactive prompt. It includes
-// the dot commands, such as .open, and tab completion, both at the kvsh prompt and for bash, zsh
-// and fish.
+// the dot commands, such as .open. Package tab adds completion.
 //
 // Runner.Run chooses between the prompt and scripts. Either way, Runner.Line runs each command.
 //
@@ -9,5 +8,4 @@
 //	queue.go                 consecutive writes of a script that share an fsync
 //	prompt*.go, typed*.go    the prompt, and the checks of a typed line
 //	pipe.go, write_search.go the program after a | at the prompt
-//	complete*.go             tab completion, highlighting and hints
 package shell

@@ -9,6 +9,7 @@ import (
 	"kvsh/cmd"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"
+	"kvsh/cmd/internal/shell/tab"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/repl"
 	"kvsh/repl/words"
@@ -121,7 +122,7 @@ func TestPromptExpandsHomeOnlyInPaths(t *testing.T) {
 
 func TestTabOffersTheValueToEdit(t *testing.T) {
 	s, _ := typeAtPrompt(t, `set k '{"a":1}' --ttl 1h; begin; set queued 2`)
-	root := shell.CompletionRoot(s, cmd.NewRoot)
+	root := tab.CompletionRoot(s, cmd.NewRoot)
 	for line, want := range map[string]string{
 		"set k ":          `{"a":1} --keep-ttl`,
 		"set --ttl 2h k ": `{"a":1}`,
@@ -131,7 +132,7 @@ func TestTabOffersTheValueToEdit(t *testing.T) {
 		"set missing ":    "",
 	} {
 		got := ""
-		for _, c := range shell.Complete(s, root, line)(t.Context()).Candidates {
+		for _, c := range tab.Complete(s, root, line)(t.Context()).Candidates {
 			got += c.Text + c.Suffix
 		}
 		if got != want {

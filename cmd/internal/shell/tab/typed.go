@@ -1,4 +1,4 @@
-package shell
+package tab
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/shell"
 	"kvsh/repl"
 	"kvsh/repl/words"
 
@@ -21,7 +22,7 @@ import (
 // Classify returns the style of each word of a command. The command may be in the spelling of
 // another program; see Translate.
 func Classify(root *cobra.Command, typed []string) []repl.Style {
-	line := Translate(root, typed)
+	line := shell.Translate(root, typed)
 	ofLine := classify(root, line)
 
 	// A translation replaces the first words, so the two lines are matched from their ends. A word
@@ -39,7 +40,7 @@ func Classify(root *cobra.Command, typed []string) []repl.Style {
 
 // classify is Classify for a command in kvsh's own spelling.
 func classify(root *cobra.Command, typed []string) []repl.Style {
-	ofPrompt := slices.Concat(DotCommandNames(), ExitWords, []string{ClearWord, "!"}) // commands that cobra does not know
+	ofPrompt := slices.Concat(shell.DotCommandNames(), shell.ExitWords, []string{shell.ClearWord, "!"}) // commands that cobra does not know
 	styles := make([]repl.Style, len(typed))
 	l := cmdline.Parse(root, typed)
 
@@ -52,7 +53,7 @@ func classify(root *cobra.Command, typed []string) []repl.Style {
 			// The prompt runs this command of another program, but root does not know its operands.
 			styles[i] = repl.CommandOK
 			return styles
-		case l.Command == root && l.Roles[i] == cmdline.AsOperand && word == l.Operands[0] && !IsDotCommand(typed):
+		case l.Command == root && l.Roles[i] == cmdline.AsOperand && word == l.Operands[0] && !shell.IsDotCommand(typed):
 			// The word stands where the command belongs, and names none.
 			styles[i] = repl.Unknown
 			return styles
@@ -85,12 +86,12 @@ func HintAfter(root *cobra.Command, text string) string {
 	if word != "" {
 		typed = append(typed, word)
 	}
-	typed = Translate(root, typed)
+	typed = shell.Translate(root, typed)
 
 	l := cmdline.Parse(root, typed)
 	switch {
-	case len(typed) == 1 && IsDotCommand(typed):
-		for _, d := range DotCommands() {
+	case len(typed) == 1 && shell.IsDotCommand(typed):
+		for _, d := range shell.DotCommands() {
 			if d.Name() == typed[0] {
 				return strings.TrimSpace(strings.TrimPrefix(d.Usage, typed[0]))
 			}

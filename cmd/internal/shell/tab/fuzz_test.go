@@ -1,4 +1,4 @@
-package shell_test
+package tab_test
 
 import (
 	"io"
@@ -8,7 +8,7 @@ import (
 	"kvsh/cmd"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/shell"
+	"kvsh/cmd/internal/shell/tab"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/completions"
 	"kvsh/engine"
@@ -27,7 +27,7 @@ func FuzzTab(f *testing.F) {
 			f.Fatal(err)
 		}
 	}
-	root := shell.CompletionRoot(s, cmd.NewRoot)
+	root := tab.CompletionRoot(s, cmd.NewRoot)
 	for _, line := range []string{
 		`get k:a --field l.`, `list k:* -w 'a=1 and l.`, `list -w "l.b in (x,`, `list --sort=-a --fields a,b`, `set k:a `,
 		`log 2..`, `.mode j`, `help wh`, `config h`, `HGET "k:b `, `snapshot sav`, `sum a --by `, `kvsh undo --rev `,
@@ -42,12 +42,12 @@ func FuzzTab(f *testing.F) {
 		if start < 0 || start > len(line) {
 			t.Fatalf("the last word of %q starts at %d", line, start)
 		}
-		shell.Classify(root, append(before, word))
-		shell.HintAfter(root, line)
+		tab.Classify(root, append(before, word))
+		tab.HintAfter(root, line)
 		if strings.Contains(strings.Join(before, "")+word, "/") { // Stay away from URLs and other directories.
 			return
 		}
-		if find := shell.Complete(s, root, line); find != nil {
+		if find := tab.Complete(s, root, line); find != nil {
 			find(t.Context())
 		}
 	})

@@ -1,4 +1,4 @@
-package shell
+package tab
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/shell"
 	"kvsh/docs"
 	"kvsh/format"
 	"kvsh/format/files"
@@ -18,14 +19,13 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Tab completion has two phases. First, completeWord parses the words before the cursor, and
-// decides what the last word is: a command, a flag, the value of a flag, or an operand. For the
-// last two, the command's cmdline.Spec declares a Kind, such as a key, a path or a revision, and
-// completeKind picks the function for that kind. The result is a lookup, a function that finds the
-// candidates. It runs in the second phase, in the background, because it may have to read the
-// database.
-//
-// The prompt enters through Complete. bash, zsh and fish enter through AnswerCompletion.
+// Assist adds completion, highlighting and hints to the options of the prompt's editor.
+func Assist(s *session.Session, tree cmdline.Tree, o *repl.EditorOptions) {
+	root := CompletionRoot(s, tree)
+	o.Classify = func(typed []string) []repl.Style { return Classify(root, typed) }
+	o.Hint = func(text string) string { return HintAfter(root, text) }
+	o.Complete = func(line string) func(context.Context) repl.Completion { return Complete(s, root, line) }
+}
 
 // CompletionRoot returns all commands, for Complete, Classify and HintAfter.
 func CompletionRoot(s *session.Session, tree cmdline.Tree, more ...func(*cobra.Command)) *cobra.Command {
@@ -46,8 +46,8 @@ func Complete(s *session.Session, root *cobra.Command, line string) func(context
 		return nil
 	}
 
-	before = Translate(root, before)
-	if IsDotCommand(before) {
+	before = shell.Translate(root, before)
+	if shell.IsDotCommand(before) {
 		return completeDot(s, before, word)
 	}
 	if len(before) == 1 && cmdline.RespellsKeyCommand(before[0]) {
@@ -89,11 +89,11 @@ func completeWord(s *session.Session, root *cobra.Command, before []string, word
 	case l.Command == root:
 		all := children(root)
 		if s.Origin == session.FromShell {
-			for _, d := range DotCommands() {
+			for _, d := range shell.DotCommands() {
 				all = append(all, repl.Candidate{Text: d.Name(), Note: d.Short})
 			}
-			all = append(all, plainCandidates(ExitWords...)...)
-			all = append(all, repl.Candidate{Text: ClearWord, Note: "Clear the screen"})
+			all = append(all, plainCandidates(shell.ExitWords...)...)
+			all = append(all, repl.Candidate{Text: shell.ClearWord, Note: "Clear the screen"})
 		}
 		return fixed(word, all), cmdline.Word
 	}

@@ -1,4 +1,4 @@
-package shell
+package tab
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/shell"
 	"kvsh/engine/ospath"
 	"kvsh/repl"
 	"kvsh/repl/words"
@@ -22,7 +23,7 @@ func completePath(s *session.Session, word string, suffixes ...string) lookup {
 		return completeFiles(word, suffixes...)
 	}
 
-	path := withHome(s, word)
+	path := shell.WithHome(s, word)
 	find := completeFiles(path, suffixes...)
 	return func(ctx context.Context) repl.Completion {
 		found := find(ctx)

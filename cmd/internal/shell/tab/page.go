@@ -1,4 +1,4 @@
-package shell
+package tab
 
 import (
 	"iter"
@@ -17,7 +17,7 @@ const (
 )
 
 // A keyPage is an in-memory copy of the keys with a prefix. Completing a key takes a small read for
-// each candidate (see complete_levels.go), and on a server each read would be a round trip. So Tab
+// each candidate (see levels.go), and on a server each read would be a round trip. So Tab
 // fetches the keys once, and runs the same code on the page.
 //
 // A keyPage is an engine.Tx only as far as Tab needs one: it has Get, Count and Scan. The last two
