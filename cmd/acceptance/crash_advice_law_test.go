@@ -13,7 +13,7 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/engine"
-	"kvsh/engine/log"
+	"kvsh/engine/disk/log"
 	"kvsh/scripts/search"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/exit"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 )
 
 // wantText checks that a text matches each pattern, or does not match it if it begins with "not ".

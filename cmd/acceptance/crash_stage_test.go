@@ -12,8 +12,8 @@ import (
 	"kvsh/cmd"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 )
 
 // A crashSite is the database a.kv in a new working directory. Its methods leave the files as a

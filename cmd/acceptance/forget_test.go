@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"kvsh/engine/disk/log"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 	"kvsh/engine/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"
 )

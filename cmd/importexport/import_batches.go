@@ -9,7 +9,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/importer"
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 // The database may be replaced between the batches of an import. A forget keeps the earlier

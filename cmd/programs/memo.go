@@ -23,8 +23,8 @@ import (
 	"kvsh/cmd/internal/terminal"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/format/secret"
 
 	"github.com/spf13/cobra"

@@ -7,7 +7,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
-	"kvsh/engine/recovery"
+	"kvsh/engine/disk/recovery"
 	"kvsh/engine/vfs"
 	"kvsh/format"
 )

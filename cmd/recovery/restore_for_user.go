@@ -15,7 +15,7 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/unpack"
-	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

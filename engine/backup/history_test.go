@@ -19,14 +19,14 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/engine/history"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
-	"kvsh/engine/table/tabletest"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
 )

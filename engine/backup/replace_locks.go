@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )

@@ -12,13 +12,13 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/testenv"
 )

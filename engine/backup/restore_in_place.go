@@ -6,12 +6,12 @@ import (
 	"fmt"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/digest"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

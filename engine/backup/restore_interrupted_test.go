@@ -10,12 +10,12 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/firstcopy"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 	"kvsh/engine/vfs/crashfs"
 )

@@ -16,14 +16,14 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/engine/internal/digest"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
-	"kvsh/engine/table/tabletest"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/testenv"
 )

@@ -5,10 +5,10 @@ import (
 	"os"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
-	"kvsh/engine/view"
 )
 
 // A fileAppender is a log.Appender for any file system, such as the one in memory. It writes the

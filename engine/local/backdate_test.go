@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
 )
 
 // A commit gets the given time unless that is too early, and CheckCommitTime predicts which.

@@ -7,9 +7,9 @@ import (
 	"runtime/debug"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/history"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 )
 
 // This file finds the keys that differ between two states of the database, without reading all

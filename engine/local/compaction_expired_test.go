@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
 )
 
 // The clock alone erases no expired key, unless Keep is 0. Then it frees the space even on a full disk.

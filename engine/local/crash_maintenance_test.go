@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/vfs"
 	"kvsh/engine/vfs/crashfs"
 )

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kvsh/engine/log"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/vfs"
 	"kvsh/engine/vfs/crashfs"
 	"kvsh/scripts/search"

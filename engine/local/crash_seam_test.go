@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/vfs/crashfs"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 )
 
 // onLockWait is a context that calls a function when a writer checks it before it takes a lock.

@@ -6,9 +6,9 @@ import (
 	"context"
 	"runtime/debug"
 
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // A deleted key stays in the tables as a tombstone until a merge drops it, and scans have to step

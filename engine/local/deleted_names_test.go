@@ -11,11 +11,11 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/firstcopy"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
 )
 
 // openWithDeletedJobs returns a database whose jobs are all deleted. Its dead range names one.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/digest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
 	"kvsh/scripts/search"
 )
 

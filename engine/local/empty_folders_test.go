@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 )
 
 // A database works if its empty folders are missing. Git, object stores and many archivers do not

@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/history"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
-	"kvsh/engine/view"
 )
 
 // An eraser copies a database without some values, for Forget. It copies the tables first, where

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

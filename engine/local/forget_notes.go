@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/history"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 

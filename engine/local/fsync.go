@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/recovery"
 	"kvsh/engine/ospath"
-	"kvsh/engine/recovery"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"
 )

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
-	"kvsh/engine/recovery"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/recovery"
 	"kvsh/engine/vfs"
 )
 

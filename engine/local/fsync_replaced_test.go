@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"kvsh/engine/disk/log"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
 	"kvsh/engine/setting"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 

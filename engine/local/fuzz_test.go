@@ -15,11 +15,11 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table/tabletest"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table/tabletest"
 	"kvsh/engine/vfs"
-	"kvsh/engine/view"
 )
 
 // These are the fuzz tests of the file formats. Each corrects the checksums, because otherwise

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
 )
 
 // goldenDir is a database of format 1 with every kind of file: flushed, merged and ingested tables,

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 )
 
 // maxGroupTime is the age at which a Group counts as full. It leaves time for the fsync, so that

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 )
 
 // A lookup searches the tables afresh for each key. If many keys are looked up in ascending order,

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
 )
 
 // patternedValue returns bytes that count up from start. Their period is a prime, so a misplaced buffer changes them.

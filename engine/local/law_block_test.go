@@ -14,11 +14,11 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
-	"kvsh/engine/table/tabletest"
 	"kvsh/scripts/search"
 )
 

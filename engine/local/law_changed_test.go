@@ -12,12 +12,12 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/history"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
-	"kvsh/engine/view"
 	"kvsh/scripts/search"
 )
 

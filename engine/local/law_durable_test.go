@@ -13,10 +13,10 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/firstcopy"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"

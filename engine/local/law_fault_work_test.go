@@ -14,11 +14,11 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
 	"kvsh/scripts/search"
 )
 

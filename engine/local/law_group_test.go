@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
 	"kvsh/scripts/search"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"

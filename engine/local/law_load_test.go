@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/table"
 	"kvsh/scripts/search"
 )
 

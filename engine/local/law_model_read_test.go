@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/table"
 )
 
 // TestLawModel reads with these functions, and compares the results with the model.

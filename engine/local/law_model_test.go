@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/digest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
 )

@@ -15,11 +15,11 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
 )

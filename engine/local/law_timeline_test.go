@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
 	"kvsh/scripts/search"
 )
 

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
 
 	"golang.org/x/sys/unix"
 )

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/recovery"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
-	"kvsh/engine/recovery"
 	"kvsh/engine/vfs"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
 )
 
 // A DB that has mapped MARK sees every commit of others. If MARK is truncated or overwritten, the

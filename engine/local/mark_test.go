@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
+	"kvsh/engine/disk/log"
 )
 
 // If somebody has replaced MARK, a DB that still has the old one open does not notice new commits.

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/progress"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 )
 
 // A run is a list of tables whose keys do not overlap. A merge combines several runs into a new

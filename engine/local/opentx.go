@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 )
 
 // An openTx is a transaction between Begin and Commit. It is optimistic: it reads the state from

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
 	"kvsh/engine/setting"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs/crashfs"
 )
 

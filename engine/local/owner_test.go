@@ -13,8 +13,8 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/testenv"

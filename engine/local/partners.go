@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/history"
-	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/engine/disk/log"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
 	"kvsh/engine/vfs"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // A record of the log holds its writes inline or, for a large load, refers to tables that hold them

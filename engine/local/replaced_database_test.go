@@ -11,9 +11,9 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/history"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

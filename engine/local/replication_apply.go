@@ -10,10 +10,10 @@ import (
 	"math"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // An applier is the half of Receive that commits the transactions of a stream to an open replica,

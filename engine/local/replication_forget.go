@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/vfs"
 )
 

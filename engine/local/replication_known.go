@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
 )
 
 // A streamReader reads and verifies the stream that Send writes. The stream is a header followed by

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"

@@ -10,11 +10,11 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/setting"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 )
 
 // This file decides at which revision a stream starts, and writes that start. If possible, the

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 // A new replica begins with one of the oldest states that the sender keeps, which is often empty,

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/history"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
-	"kvsh/engine/view"
 )
 
 // A replica can only be continued if it agrees with its sender, which is checked in two ways:

@@ -7,10 +7,10 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/scripts/search"
 	"kvsh/scripts/testenv"

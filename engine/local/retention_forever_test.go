@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
 )
 

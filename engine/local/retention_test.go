@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 	"kvsh/scripts/search"
 )
 

@@ -10,8 +10,8 @@ import (
 	"unsafe"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // This file reads ranges of keys for a familyTx, which is a transaction in one column family. The

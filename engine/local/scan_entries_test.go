@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/view"
 )
 
 // The caller may keep and change the entries of a scan and append to their values. That does not

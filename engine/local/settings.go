@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/setting"
 )
 

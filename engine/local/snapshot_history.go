@@ -7,10 +7,10 @@ import (
 	"io"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/progress"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 )
 
 // An ordinary snapshot is a table with the state at one revision (see snapshot.go). A snapshot with

@@ -6,9 +6,9 @@ import (
 	"iter"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/history"
 	"kvsh/engine/syncer"
-	"kvsh/engine/table"
 )
 
 // Package syncer keeps metadata about each key in the column family SyncFamily. It learns of a

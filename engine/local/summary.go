@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/internal/digest"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 )
 
 // A large commit, such as an import, has no writes in its log record. The record refers to tables

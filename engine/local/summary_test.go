@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 	"kvsh/scripts/search"
 )
 

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

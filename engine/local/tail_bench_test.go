@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 )
 
 // These benchmarks measure package view. It is read through a DB, as users read it.

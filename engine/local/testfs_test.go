@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 

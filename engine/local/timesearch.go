@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/history"
-	"kvsh/engine/log"
-	"kvsh/engine/view"
 )
 
 // This file finds the revision that was current at a time. An engine.RevFinder decides that from

@@ -9,8 +9,8 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/table"
 )
 
 // openWithUnflushedLoad returns two handles of a database with a set and then a load, whose tables

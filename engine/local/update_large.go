@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // UpdateLarge commits any number of writes that depend on the state of the database, such as the

@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // Readers take no lock and open tables on demand, so a merge may delete a table before a reader

@@ -6,9 +6,9 @@ import (
 	"iter"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // A version is what one commit wrote to one key: a value or a delete. This file lists the versions

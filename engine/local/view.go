@@ -6,8 +6,8 @@ import (
 	"io/fs"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/history"
-	"kvsh/engine/view"
 )
 
 // A view is a read-only transaction. It pins the DB's newest state (a view.Base: the tables, and

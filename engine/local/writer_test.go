@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/log"
 	"kvsh/engine/vfs"
 )
 

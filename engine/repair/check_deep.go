@@ -7,12 +7,12 @@ import (
 	"io/fs"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/internal/digest"
-	"kvsh/engine/log"
 	"kvsh/engine/progress"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
-	"kvsh/engine/view"
 )
 
 // The deep check reads the database as transactions do, and compares the results with the log and

@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
-	"kvsh/engine/table/tabletest"
 )
 
 // MARK may be older than a damaged record. If a later record says that everything before it was

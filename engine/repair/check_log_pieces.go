@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/progress"
-	"kvsh/engine/table"
 )
 
 // A pieceChecker checks the pieces of the log that log.Walk finds: records and damaged places. It

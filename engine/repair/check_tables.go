@@ -10,9 +10,9 @@ import (
 	"sync"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/progress"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

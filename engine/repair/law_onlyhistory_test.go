@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/internal/testhook"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"

@@ -15,14 +15,14 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/internal/testhook"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 	"kvsh/scripts/search"
 )
 

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/internal/testhook"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"

@@ -15,11 +15,11 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
-	"kvsh/engine/table"
 	"kvsh/scripts/search"
 	"kvsh/scripts/testenv"
 )

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/testhook"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
 )

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/internal/digest"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
-	"kvsh/engine/view"
 )
 
 // A builder turns what a gatherer has collected into a database. It does not decide what is lost or

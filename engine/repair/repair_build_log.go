@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/unpack"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 	"kvsh/engine/repair"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 )
 
 // snapshotWithUnrecordedLoss is lossySnapshot for a repair by release 1.3.0.

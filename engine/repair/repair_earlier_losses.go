@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/internal/unpack"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 )
 
 // A Loss in a table is recovered if the log has all of its revisions, or if as many versions

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/unpack"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 )
 
 // A snapshot with history has log records and old versions, besides the current version of each

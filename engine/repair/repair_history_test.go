@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
-	"kvsh/engine/table"
 )
 
 // A snapshot supplies the lost records up to its revision. A later loss remains a gap.

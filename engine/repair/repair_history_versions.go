@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/internal/unpack"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 )
 
 // A snapshot with history has the old versions (single writes) of its keys, and not only the

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 )
 
 // This file matches versions (single writes of keys) from the log and from snapshots with losses.

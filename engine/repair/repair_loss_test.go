@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/log"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 )
 
 // The oldest segment can still have trimmed records. A value in one of them stays deleted even if the record of the delete is lost.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 )
 
 // MANIFEST is the file that lists the tables of a database. If it and its duplicate are lost, the

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/vfs"
-	"kvsh/engine/view"
 )
 
 // A tableSet holds the tables of the repaired database while a repair collects them. The intact

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/internal/testhook"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"kvsh/engine"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/view"
 )
 
 // A gap is a range of revisions whose history is incomplete after a repair. The state at a revision

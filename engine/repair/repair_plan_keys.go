@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // A plan tells the user what becomes of each key that a Loss affects. A key can have several

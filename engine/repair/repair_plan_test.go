@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/log"
+	"kvsh/engine/disk/log"
 	"kvsh/engine/repair"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/internal/unpack"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 )
 
 // The refill phase of a repair makes up for the remaining losses (see Loss) with the current

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 )
 
 // This file finds out how many commits a snapshot shares with the damaged database. The database ID

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 )
 
 // changeRecord lets change damage the frame of a revision in the first segment of a folder.

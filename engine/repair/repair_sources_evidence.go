@@ -4,8 +4,8 @@ import (
 	"bytes"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 )
 
 // evidence is what the damaged database still knows about its own commits, by revision. A commit is

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"kvsh/engine/backup"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 )
 
 // newWorldWithBlocks returns a world in which a hundred keys fill several blocks of one table, and no record has them.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/repair"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/unpack"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
 )
 
 // A snapshot may come from another copy of the database, such as a replica, and that copy may have

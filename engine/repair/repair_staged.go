@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/history"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 )
 
 // A repair stages the current versions (single writes of keys) that it copies from snapshots: it

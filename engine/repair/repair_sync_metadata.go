@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/history"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
 )
 
 // This file keeps a repair from misleading the next sync with another database.

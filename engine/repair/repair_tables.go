@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/repair"
 )
 

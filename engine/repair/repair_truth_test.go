@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 )
 
 // newWorldInMerge returns a world in which a merge has moved the first keys of some imported tables, and the name of its new table.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/vfs"
 )
 

@@ -13,12 +13,12 @@ var scriptMutants = []mutant{
 		tests: "^TestScripts$/^script_place$",
 	},
 	{
-		name: "script: keys with one hash are one key", promise: "a transaction keeps every write", file: "engine/table/writebuffer.go",
+		name: "script: keys with one hash are one key", promise: "a transaction keeps every write", file: "engine/disk/table/writebuffer.go",
 		old: "if bytes.Equal(recordKey(record), ikey) {", new: "if bytes.Equal(ikey, ikey) {",
 		tests: "^TestWriteBufferTellsCollidingKeysApart$",
 	},
 	{
-		name: "script: a damaged table gets a filter", promise: "damage is reported", file: "engine/table/bloom.go",
+		name: "script: a damaged table gets a filter", promise: "damage is reported", file: "engine/disk/table/bloom.go",
 		old: "if err == nil {", new: "if err == nil || true {",
 		tests: "^TestFilterHidesNoDamage$",
 	},

@@ -9,7 +9,7 @@ import (
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 // Stories count days from the beginning of 2020.

@@ -9,7 +9,7 @@ import (
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 )
 
 // A flipped bit among the reserved flags of a gzip header leaves the snapshot readable.

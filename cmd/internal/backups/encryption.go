@@ -16,7 +16,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/snapshotfile"
+	"kvsh/engine/disk/snapshotfile"
 	"kvsh/engine/vfs"
 	"kvsh/format/secret"
 

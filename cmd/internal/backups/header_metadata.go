@@ -14,7 +14,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 
 	"filippo.io/age"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"kvsh/engine/backup"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 func TestLastWithHistory(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 // Two copies of a database can save snapshots that look alike. Often only their timing shows

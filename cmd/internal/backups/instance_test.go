@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/vfs"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/manifest"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
 )
 
 // This file decides which snapshots "snapshot save DIR --keep" deletes. It looks only at the Series

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 // A savedAt describes a snapshot of one database by small numbers. Its revision and stamp are the day on which it was saved.

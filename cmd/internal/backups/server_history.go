@@ -8,12 +8,12 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/history"
-	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
 	"kvsh/engine/remote/transfer"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
 )
 
 // This file saves a snapshot with history of a Server, which is a database on Redis or etcd. The

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/remote"
 	"kvsh/engine/remote/transfer"
 )

@@ -13,16 +13,16 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
 	"kvsh/engine/remote"
 	"kvsh/engine/remote/transfer"
 	"kvsh/engine/setting"
-	"kvsh/engine/snapshotfile"
 	"kvsh/engine/syncer"
-	"kvsh/engine/table"
 )
 
 // This file restores a snapshot to a database on a Redis or etcd server. The target must have no

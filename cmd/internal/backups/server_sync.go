@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/history"
 	"kvsh/engine/remote/transfer"
 	"kvsh/engine/setting"
 	"kvsh/engine/syncer"
-	"kvsh/engine/table"
 )
 
 // The state in a snapshot has no tombstones. If a key was deleted or has expired since the last

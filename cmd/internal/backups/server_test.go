@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 // A database without a stored ID keeps the one that release 0.5.0 derived, or its snapshots would seem to be of another database.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 // If a database is lost, the next write creates a new one at its path, and the backup job goes on

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/vfs"
 )
 

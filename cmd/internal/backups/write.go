@@ -13,8 +13,8 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/snapshotfile"
 	"kvsh/engine/local"
-	"kvsh/engine/snapshotfile"
 
 	"filippo.io/age"
 )

@@ -9,9 +9,9 @@ import (
 	"kvsh/cmd/internal/query/search"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
-	"kvsh/engine/log"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/remote"
-	"kvsh/engine/view"
 	"kvsh/format"
 	"kvsh/format/secret"
 )

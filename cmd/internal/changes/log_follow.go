@@ -11,11 +11,11 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/query"
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 	"kvsh/engine/remote"
 	"kvsh/engine/repair"
-	"kvsh/engine/view"
 )
 
 // Like tail -f, log -f prints a backlog of past transactions, oldest first, and then each new one.

@@ -7,8 +7,8 @@ import (
 
 	"kvsh/cmd/internal/query"
 	"kvsh/engine"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/progress"
-	"kvsh/engine/view"
 )
 
 // The log is read backward, which is the order in which log usually prints it. A script (-m kvsh)

@@ -7,8 +7,8 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/repair"
-	"kvsh/engine/view"
 	"kvsh/format"
 )
 

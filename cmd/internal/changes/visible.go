@@ -9,10 +9,10 @@ import (
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/remote"
 	"kvsh/engine/repair"
 	"kvsh/engine/syncer"
-	"kvsh/engine/view"
 )
 
 // This file defines the transactions that a user sees. sync and undo keep their metadata in

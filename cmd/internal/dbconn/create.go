@@ -7,8 +7,8 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/remote"
 	"kvsh/engine/vfs"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/vfs"
 )
 

@@ -6,8 +6,8 @@ import (
 	"iter"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/remote/prefetch"
-	"kvsh/engine/table"
 )
 
 // A QueuedKey is a key together with its column family, typically one that the open transaction

@@ -15,8 +15,8 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/format"
 )
 

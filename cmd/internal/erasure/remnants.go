@@ -15,10 +15,10 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/ospath"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

@@ -14,8 +14,8 @@ import (
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/traces"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/history"
 	"kvsh/engine/remote/prefetch"
-	"kvsh/engine/table"
 )
 
 // This file finds the changes that an import makes, with a merge join: it walks through the sorted

@@ -12,7 +12,7 @@ import (
 	"runtime/debug"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/vfs"
 	"kvsh/format/field"
 )

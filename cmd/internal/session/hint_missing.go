@@ -11,7 +11,7 @@ import (
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )

@@ -12,8 +12,8 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"
 )

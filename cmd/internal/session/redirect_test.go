@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/terminal"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 )
 
 // The command may be reading the snapshot, or may fail to write a complete new one.

@@ -6,9 +6,9 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // This file brings a Digest up to a later revision without reading all keys. A digest is a sum of

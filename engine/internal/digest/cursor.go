@@ -4,8 +4,8 @@ import (
 	"bytes"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // A stateCursor looks up the versions that keys have in the tables at one revision. The keys must

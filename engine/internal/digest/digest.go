@@ -28,9 +28,9 @@ import (
 	"encoding/binary"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // A Digest summarizes which keys exist at a revision, and which commit wrote each. The zero Digest describes revision 0.

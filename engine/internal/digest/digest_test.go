@@ -3,7 +3,7 @@ package digest
 import (
 	"testing"
 
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 )
 
 // Stored digests must stay valid in later releases.

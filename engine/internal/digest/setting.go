@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"kvsh/engine/manifest"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/vfs"
-	"kvsh/engine/view"
 )
 
 // A digest is stored in MANIFEST as a hidden setting, which users do not see. A second setting

@@ -12,13 +12,13 @@ import (
 	"os"
 
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/digest"
 	"kvsh/engine/internal/unpack"
-	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
-	"kvsh/engine/snapshotfile"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

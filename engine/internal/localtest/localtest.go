@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/testhook"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
-	"kvsh/engine/view"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 )
 
 // Sizes are the thresholds of a database, in bytes. With low ones, a few kilobytes of data produce

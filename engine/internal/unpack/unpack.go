@@ -6,10 +6,10 @@ import (
 	"context"
 	"time"
 
+	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/pipeline"
-	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
-	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 // Store.Forget erases the values of a key from the server's log. The log then looks as if the key

@@ -8,8 +8,8 @@ import (
 	"math/rand/v2"
 
 	"kvsh/engine"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 )
 
 // A snapshot stores a state, which is the current version of each live key, and may add a history

@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/history"
 	"kvsh/engine/internal/unpack"
-	"kvsh/engine/log"
 	"kvsh/engine/progress"
-	"kvsh/engine/table"
 )
 
 // A Reader reads a verified snapshot in the form that a server needs, and so supplies the functions

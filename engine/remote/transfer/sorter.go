@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"kvsh/engine"
-	"kvsh/engine/table"
+	"kvsh/engine/disk/table"
 )
 
 // runBytes is how much memory a sorter fills before it writes a run. Tests lower it.

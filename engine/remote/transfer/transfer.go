@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/history"
-	"kvsh/engine/table"
 )
 
 // ErrPartialHistory is wrapped by the errors that say why a restore cannot carry the whole history.

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/history"
-	"kvsh/engine/log"
-	"kvsh/engine/table"
 	"kvsh/scripts/search"
 )
 

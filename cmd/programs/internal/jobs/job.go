@@ -19,8 +19,8 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/lockfile"
-	"kvsh/engine/manifest"
 	"kvsh/format/secret"
 
 	"golang.org/x/sys/unix"

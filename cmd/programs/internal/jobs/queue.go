@@ -11,7 +11,7 @@ import (
 	"kvsh/cmd/internal/locks"
 	"kvsh/cmd/internal/query"
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/remote"
 )
 

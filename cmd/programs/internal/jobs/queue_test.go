@@ -9,8 +9,8 @@ import (
 	"kvsh/cmd/internal/locks"
 	"kvsh/cmd/internal/query"
 	"kvsh/engine"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 )
 
 // A testDatabase is a database in a directory, whose jobs are in the default column family.

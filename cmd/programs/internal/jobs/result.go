@@ -14,7 +14,7 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/traces"
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 // When the last try of a job has ended, the worker records the result in the database, while it

@@ -9,7 +9,7 @@ import (
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 )
 
 // A limitedDatabase refuses its first commits as too large, and has a restore that tests can set.

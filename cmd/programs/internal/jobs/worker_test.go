@@ -16,7 +16,7 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
-	"kvsh/engine/manifest"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/remote"
 	"kvsh/scripts/testenv"
 )
