@@ -4,8 +4,8 @@ import (
 	"io"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/completions"
 

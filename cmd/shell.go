@@ -2,7 +2,7 @@ package cmd
 
 import (
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/session"
 
 	"github.com/spf13/cobra"

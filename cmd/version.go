@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/session"
 
 	"github.com/spf13/cobra"

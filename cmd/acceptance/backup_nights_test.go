@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/scripts/testenv"
 )
 

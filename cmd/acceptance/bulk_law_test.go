@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/scripts/search"
 	"kvsh/scripts/testenv"
 )

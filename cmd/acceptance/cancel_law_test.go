@@ -11,8 +11,8 @@ import (
 	"sync"
 	"testing"
 
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/scripts/search"
 	"kvsh/scripts/testenv"
 )

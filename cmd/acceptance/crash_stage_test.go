@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine"
 	"kvsh/engine/disk/log"
 	"kvsh/engine/local"

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 )
 
 // Someone who tries a script under set -e must learn why it has ended, even if stdout is discarded.

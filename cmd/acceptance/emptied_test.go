@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/engine/local"
 	"kvsh/scripts/testenv"
 )

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 )
 
 // A stallingReader receives output, and calls stall before it accepts the first bytes.

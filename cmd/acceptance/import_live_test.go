@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 )
 
 // A lineByLine delivers one line for each read, and calls onRead first with the number of lines

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/times"
 )
 

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/format"

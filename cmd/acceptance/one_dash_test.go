@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/scripts/testenv"
 )
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/scripts/search"
 )
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"kvsh/cmd"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"
-	"kvsh/cmd/internal/terminal"
 )
 
 // runAfterOpen runs a command on t.kv, with in.env as stdin, and calls meanwhile after its session

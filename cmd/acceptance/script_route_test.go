@@ -15,7 +15,7 @@ import (
 
 	"kvsh/cmd"
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/scripts/search"
 	"kvsh/scripts/testenv"
 )

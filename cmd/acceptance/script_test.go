@@ -12,9 +12,9 @@ import (
 	"kvsh/cmd"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/local"
 )

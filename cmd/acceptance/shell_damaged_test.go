@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 )
 
 // In a shell that made itself read-only since the database is damaged, a write

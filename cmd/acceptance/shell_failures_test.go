@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 )
 
 // At the prompt, a command that could not do its work ends the line, and an answer does not.

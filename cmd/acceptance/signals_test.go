@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/proc"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/proc"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/repl/screentest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 )
 
 func TestVerifySaysIntact(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/scripts/search"
 	"kvsh/scripts/testenv"
 )

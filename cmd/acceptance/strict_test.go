@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/repl/screentest"

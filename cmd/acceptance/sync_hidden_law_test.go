@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/scripts/search"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 )
 
 // A restore may also happen while try waits for the user's answer.

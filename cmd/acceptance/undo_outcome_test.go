@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/format"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine"
 	"kvsh/engine/local"
 )

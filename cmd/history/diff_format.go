@@ -1,9 +1,9 @@
 package history
 
 import (
-	"kvsh/cmd/internal/changes"
-	"kvsh/cmd/internal/datafile"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/importer/datafile"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/show/changes"
 	"kvsh/cmd/internal/userfile"
 )
 

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/changes"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/show/changes"
 	"kvsh/engine"
 	"kvsh/engine/repair"
 )

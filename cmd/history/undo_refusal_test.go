@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/engine/history"
 )
 

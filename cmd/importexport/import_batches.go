@@ -6,8 +6,8 @@ import (
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/importer"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"
 )

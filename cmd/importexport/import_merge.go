@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/importer"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 

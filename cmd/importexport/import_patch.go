@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/remote/prefetch"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/proc"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/process/proc"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/setting"

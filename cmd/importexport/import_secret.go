@@ -7,8 +7,8 @@ import (
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/erasure"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/secrets"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/importer"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format"

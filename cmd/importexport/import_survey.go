@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/engine/vfs"
 	"kvsh/format/files"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine/local"

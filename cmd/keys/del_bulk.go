@@ -6,7 +6,7 @@ import (
 	"iter"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"

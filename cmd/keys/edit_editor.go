@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"kvsh/cmd/internal/edits"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/engine/ospath"
 	"kvsh/format"
 )

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query"
-	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/remote/prefetch"

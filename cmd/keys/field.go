@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/field"

@@ -8,9 +8,9 @@ import (
 
 	"kvsh/cmd"
 	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/engine/remote/redistest"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"kvsh/cmd"
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine"
 	"kvsh/engine/remote/etcd"
 	"kvsh/engine/remote/redis"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/changes"
+	"kvsh/cmd/internal/show/changes"
 	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/storetest"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/process/locks"
 	"kvsh/engine/remote"
 	"kvsh/engine/remote/etcdtest"
 )

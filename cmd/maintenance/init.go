@@ -11,9 +11,9 @@ import (
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine/ospath"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/proc"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/proc"
 	"kvsh/cmd/internal/query/search"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"

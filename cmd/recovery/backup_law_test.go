@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/backups"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/backup"

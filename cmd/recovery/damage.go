@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"kvsh/cmd/internal/backups"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/disk/recovery"

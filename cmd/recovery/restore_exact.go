@@ -6,7 +6,7 @@ import (
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbconn/past"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"

@@ -11,8 +11,8 @@ import (
 	"syscall"
 
 	"kvsh/cmd/internal/backups"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/disk/manifest"

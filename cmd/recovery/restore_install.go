@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/backups"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine/backup"
 	"kvsh/engine/ospath"

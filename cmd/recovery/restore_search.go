@@ -9,7 +9,7 @@ import (
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"

@@ -9,8 +9,8 @@ import (
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/userfile"
 	"kvsh/engine/ospath"

@@ -7,8 +7,8 @@ import (
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/userfile"
 	"kvsh/engine"

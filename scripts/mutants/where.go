@@ -119,12 +119,12 @@ var refusalMutants = []mutant{
 		tests: "^TestScripts$/^figures$",
 	},
 	{
-		name: "where: misplaced versions fail", promise: "a query is right, or fails", file: "cmd/internal/listing/order_warnings.go",
+		name: "where: misplaced versions fail", promise: "a query is right, or fails", file: "cmd/internal/show/listing/order_warnings.go",
 		old: `return f.misplacesVersions()`, new: `return false`,
 		tests: "^TestScripts$/^figures$",
 	},
 	{
-		name: "where: a wrong order fails", promise: "a query is right, or fails", file: "cmd/internal/listing/order.go",
+		name: "where: a wrong order fails", promise: "a query is right, or fails", file: "cmd/internal/show/listing/order.go",
 		old: `return entries, o.findings.check()`, new: `return entries, nil`,
 		tests: "^TestScripts$/^wrong_answers$",
 	},

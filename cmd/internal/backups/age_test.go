@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/engine/backup"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 )

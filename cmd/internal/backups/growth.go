@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/format"
 )
 

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/engine/backup"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/engine/ospath"
 	"kvsh/format"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/format"
 
 	"github.com/spf13/cobra"

@@ -8,9 +8,9 @@ import (
 	"kvsh/cmd"
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

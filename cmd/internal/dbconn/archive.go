@@ -3,7 +3,7 @@ package dbconn
 import (
 	"context"
 
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/engine/setting"

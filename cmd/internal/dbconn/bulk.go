@@ -8,7 +8,7 @@ import (
 	"iter"
 	"time"
 
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"

@@ -3,8 +3,8 @@ package dbconn
 import (
 	"slices"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 )
 
 // A doubt is a notice that the command line is probably not what the user meant, such as a filter

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/backups"
-	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbconn/past"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/importer/datafile"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/history"

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 )
 
 func TestStatusOfNoDatabase(t *testing.T) {

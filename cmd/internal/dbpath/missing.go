@@ -6,7 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"
 	"kvsh/engine/ospath"

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/session"
 
 	"github.com/spf13/cobra"

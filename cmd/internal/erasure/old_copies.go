@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/changes"
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/show/changes"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"

@@ -8,8 +8,8 @@ import (
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/traces"
 	"kvsh/engine"

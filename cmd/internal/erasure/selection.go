@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/changes"
 	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/show/changes"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"

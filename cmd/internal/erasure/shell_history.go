@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/format"
 	"kvsh/repl"

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/format"
 	"kvsh/format/files"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/engine"
 	"kvsh/format"
 )

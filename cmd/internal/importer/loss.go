@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/files"

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strings"
 
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/format/field"
 	"kvsh/format/files"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/format/files"

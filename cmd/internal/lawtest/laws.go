@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/format"
 	"kvsh/scripts/testenv"
 )

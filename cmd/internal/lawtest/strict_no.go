@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/scripts/search"
 )
 

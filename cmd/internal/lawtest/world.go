@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/message/quote"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/format/secret"
 	"kvsh/scripts/testenv"
 )

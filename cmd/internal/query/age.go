@@ -4,7 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/dbconn/past"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/advice"
 	"kvsh/cmd/internal/query/glob"
-	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 )

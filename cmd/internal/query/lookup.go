@@ -5,8 +5,8 @@ import (
 	"iter"
 	"slices"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/engine"
 	"kvsh/engine/remote/prefetch"
 )

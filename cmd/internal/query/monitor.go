@@ -4,11 +4,11 @@ import (
 	"context"
 	"strings"
 
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/advice"
 	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/syntax"
-	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/format/field"
 	"kvsh/format/secret"

@@ -3,7 +3,7 @@ package query
 import (
 	"slices"
 
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/query/advice"
 	"kvsh/cmd/internal/session"
 )

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/format/secret"
 

@@ -5,7 +5,7 @@ import (
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"
 	"kvsh/engine/repair"

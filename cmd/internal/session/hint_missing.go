@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/backups"
-	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/importer/datafile"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/engine/disk/manifest"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"

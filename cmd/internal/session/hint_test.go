@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"

@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
-	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/importer/datafile"
 )
 
 // A Host implements dbconn.Host. Through it, the connection asks the session which database the

@@ -1,7 +1,7 @@
 package session
 
 import (
-	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/process/locks"
 	"kvsh/engine/remote"
 )
 

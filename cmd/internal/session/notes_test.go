@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 )
 
 // Progress is for a terminal that can erase a line, and for people who want it.

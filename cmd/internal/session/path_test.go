@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/scripts/testenv"
 )
 

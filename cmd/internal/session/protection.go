@@ -6,7 +6,7 @@ import (
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/quote"
 )
 
 // --dry-run and --readonly promise that the database does not change, so they must also hold for

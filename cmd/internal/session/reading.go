@@ -3,9 +3,9 @@ package session
 import (
 	"slices"
 
-	"kvsh/cmd/internal/datafile"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/importer/datafile"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/format/charset"
 
 	"github.com/spf13/cobra"

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine/disk/table"
 )
 

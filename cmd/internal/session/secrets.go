@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/engine/remote"

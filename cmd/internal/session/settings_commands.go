@@ -8,9 +8,9 @@ import (
 
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/engine"
 	"kvsh/engine/setting"
 	"kvsh/format"

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine"
 )
 

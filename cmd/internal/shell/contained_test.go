@@ -7,8 +7,8 @@ import (
 
 	"kvsh/cmd"
 	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 
 	"github.com/spf13/cobra"
 )

@@ -8,8 +8,8 @@ import (
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/erasure"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 )
 
 // A line that encrypts a plain value erases the plain text, which rewrites the whole database. So

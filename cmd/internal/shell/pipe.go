@@ -6,9 +6,9 @@ import (
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/search"
-	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/format"
 )

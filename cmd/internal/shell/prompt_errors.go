@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/repl"

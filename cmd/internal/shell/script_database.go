@@ -6,7 +6,7 @@ import (
 	"unicode"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/repl/words"
 )

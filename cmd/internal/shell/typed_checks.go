@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"strings"
 
-	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
+	"kvsh/cmd/internal/process/child"
 	"kvsh/cmd/internal/session"
 	"kvsh/repl/words"
 

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"kvsh/cmd"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"
 	"kvsh/cmd/internal/shell/tab"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/repl"
 	"kvsh/repl/words"
 )

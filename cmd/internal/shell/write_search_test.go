@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"kvsh/cmd"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"
-	"kvsh/cmd/internal/terminal"
 )
 
 // FuzzWriteSearch checks that no text hides a write that comes before it.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/engine/setting"
 	"kvsh/format"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 )
 
 // CheckMinutes returns an error if the m at the end of a duration may well stand for months, as in

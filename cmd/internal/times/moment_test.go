@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 )
 
 // Each form of a moment is read, and nothing that could be two things.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 )
 
 func TestParseTime(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/syncer"

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/syntax"
-	"kvsh/cmd/internal/quote"
 	"kvsh/format"
 	"kvsh/format/field"
 )

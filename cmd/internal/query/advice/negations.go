@@ -3,9 +3,9 @@ package advice
 import (
 	"slices"
 
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/syntax"
-	"kvsh/cmd/internal/quote"
 	"kvsh/format/field"
 )
 

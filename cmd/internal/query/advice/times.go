@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"strings"
 
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/syntax"
-	"kvsh/cmd/internal/quote"
 	"kvsh/format/field"
 )
 

@@ -20,8 +20,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 )
 
 // HasWildcard reports whether a word contains *, ? or [, even after a backslash.

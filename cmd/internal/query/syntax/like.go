@@ -4,9 +4,9 @@ import (
 	"strings"
 	"unicode"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/glob"
-	"kvsh/cmd/internal/quote"
 	"kvsh/format/field"
 )
 

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/glob"
 	"kvsh/cmd/internal/query/search"
-	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/times"
 	"kvsh/format/field"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 	"unicode"
 
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/format/field"
 )
 

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/search"
-	"kvsh/cmd/internal/quote"
 )
 
 // A standalone test is an argument of --where that is read as one Test, and not as a formula with

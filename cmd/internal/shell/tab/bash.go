@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/completions"
 	"kvsh/format"
 	"kvsh/repl"

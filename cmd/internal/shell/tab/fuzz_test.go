@@ -7,9 +7,9 @@ import (
 
 	"kvsh/cmd"
 	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell/tab"
-	"kvsh/cmd/internal/terminal"
 	"kvsh/completions"
 	"kvsh/engine"
 	"kvsh/repl/words"

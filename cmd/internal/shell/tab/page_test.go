@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine"
 	"kvsh/engine/local"
 )

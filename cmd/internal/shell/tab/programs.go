@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/child"
+	"kvsh/cmd/internal/process/child"
 	"kvsh/repl"
 )
 

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/changes"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/show/changes"
 	"kvsh/engine"
 	"kvsh/engine/repair"
 	"kvsh/format"

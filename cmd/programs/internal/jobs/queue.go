@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/process/locks"
 	"kvsh/cmd/internal/query"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/process/locks"
 	"kvsh/cmd/internal/query"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/traces"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/child"
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/process/child"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"
 )

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/process/locks"
 	"kvsh/engine"
 	"kvsh/engine/remote"
 	"kvsh/engine/remote/prefetch"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/traces"
 	"kvsh/engine"
 	"kvsh/format"

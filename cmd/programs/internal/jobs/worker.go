@@ -10,11 +10,11 @@ import (
 	"syscall"
 	"time"
 
-	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/proc"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/process/child"
+	"kvsh/cmd/internal/process/proc"
 	"kvsh/engine"
 	"kvsh/format"
 )

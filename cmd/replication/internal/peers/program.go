@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"kvsh/cmd/internal/child"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/process/child"
+	"kvsh/cmd/internal/process/terminal"
 )
 
 // A Runner runs programs on behalf of the user.

@@ -6,9 +6,9 @@ import (
 	"os"
 	"testing"
 
-	"kvsh/cmd/internal/child"
-	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/terminal"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/child"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/scripts/testenv"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
-	"kvsh/cmd/internal/child"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/child"
 	"kvsh/engine/local"
 	"kvsh/engine/setting"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/dbpath"
-	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/engine/syncer"
