@@ -6,7 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // bash puts a completion into the command line as it is, so kvsh has to quote it. The part of the

@@ -7,7 +7,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // Many programs escape more than JSON requires. Python writes José as Jos\u00e9, and PHP writes /

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"kvsh/repl/words"
+	"kvsh/format/words"
 	"kvsh/scripts/search"
 )
 

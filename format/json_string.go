@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"kvsh/format/field"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // This file escapes text for JSON output. Beyond what JSON requires, it escapes each character that

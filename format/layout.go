@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"kvsh/repl/abbrev"
+	"kvsh/format/abbrev"
 )
 
 // This file fits a table to the terminal, for the modes Pretty, Table and Markdown. It sees one

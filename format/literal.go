@@ -1,7 +1,7 @@
 package format
 
 import (
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // Keys and values can hold any bytes, including escape sequences that a terminal would obey. These

@@ -6,7 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // This file writes the three modes that need no quoting, in which a separator follows each cell:

@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // An Outcome says how a command has ended, which decides how the history treats it. A command that

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // outcomes has the commands of these tests that do not succeed.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"kvsh/cmd"
+	"kvsh/cmd/acceptance/lawtest"
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/lawtest"
 	"kvsh/engine"
 	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/redistest"

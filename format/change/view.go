@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 
 	"kvsh/format"
+	"kvsh/format/abbrev"
 	"kvsh/format/secret"
-	"kvsh/repl/abbrev"
 )
 
 // A View lays out the parts in which two values differ (see Part), for people to read. Lines shows

@@ -10,7 +10,7 @@ import (
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/message/quote"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 
 	"github.com/spf13/cobra"
 )

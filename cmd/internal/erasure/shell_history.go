@@ -10,8 +10,8 @@ import (
 	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/format"
+	"kvsh/format/words"
 	"kvsh/repl"
-	"kvsh/repl/words"
 )
 
 // EraseCommands removes the commands that try to set one of the keys from the history of the

@@ -11,7 +11,7 @@ import (
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/session"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // After a conflict, --atomic runs its scripts again only if they are self-contained: their text can

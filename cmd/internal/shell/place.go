@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/session"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // A placeTracker follows the commands of one script, and tells the session.Place of each.

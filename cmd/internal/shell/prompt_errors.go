@@ -12,8 +12,8 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format"
+	"kvsh/format/words"
 	"kvsh/repl"
-	"kvsh/repl/words"
 )
 
 // reportCommandError prints the error of c, which is one of the commands in the typed text source.

@@ -8,7 +8,7 @@ import (
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/session"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // With --keep-going, a script continues after a failed line. That is dangerous if the line was

@@ -15,7 +15,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format/charset"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // A scriptRun is the result of the scripts so far. A command that does not succeed ends in one of

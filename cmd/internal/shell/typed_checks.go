@@ -10,7 +10,7 @@ import (
 	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/process/child"
 	"kvsh/cmd/internal/session"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 
 	"github.com/spf13/cobra"
 )

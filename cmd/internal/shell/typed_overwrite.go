@@ -5,7 +5,7 @@ import (
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/session"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // confirmRedirect asks before > or >> changes a file such as a snapshot, unless the line has -y. The

@@ -11,8 +11,8 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"
 	"kvsh/cmd/internal/shell/tab"
+	"kvsh/format/words"
 	"kvsh/repl"
-	"kvsh/repl/words"
 )
 
 // typeAtPrompt runs lines at the prompt of a new database, in a new directory whose folder "home"

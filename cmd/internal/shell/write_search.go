@@ -11,7 +11,7 @@ import (
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/query/search"
 	"kvsh/cmd/internal/session"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 
 	"github.com/spf13/cobra"
 )

@@ -15,7 +15,7 @@ import (
 	"kvsh/engine/vfs"
 	"kvsh/format"
 	"kvsh/format/secret"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 
 	"golang.org/x/sys/unix"
 )

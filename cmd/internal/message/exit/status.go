@@ -15,7 +15,7 @@ import (
 	"kvsh/format/charset"
 	"kvsh/format/files"
 	"kvsh/format/secret"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // The exit statuses. Scripts depend on them, so they must not change.

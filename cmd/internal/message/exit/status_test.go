@@ -13,7 +13,7 @@ import (
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/files"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // The status of an error does not depend on how it is wrapped, and an unknown outcome outranks its cause.

@@ -12,8 +12,8 @@ import (
 	"kvsh/docs"
 	"kvsh/format"
 	"kvsh/format/files"
+	"kvsh/format/words"
 	"kvsh/repl"
-	"kvsh/repl/words"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

@@ -11,8 +11,8 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"
 	"kvsh/engine/ospath"
+	"kvsh/format/words"
 	"kvsh/repl"
-	"kvsh/repl/words"
 )
 
 // completePath is completeFiles for a word that may begin with ~/ at the prompt. The candidates

@@ -12,7 +12,7 @@ import (
 	"kvsh/cmd/internal/shell/tab"
 	"kvsh/completions"
 	"kvsh/engine"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // FuzzTab colors, hints at and completes a line, which it never runs.

@@ -15,8 +15,8 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/repair"
 	"kvsh/format"
+	"kvsh/format/words"
 	"kvsh/repl"
-	"kvsh/repl/words"
 )
 
 // Tab offers the newest revisions, at most revisionsShown. To find visible revisions that begin

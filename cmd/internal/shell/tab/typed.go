@@ -8,8 +8,8 @@ import (
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/shell"
+	"kvsh/format/words"
 	"kvsh/repl"
-	"kvsh/repl/words"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

@@ -10,7 +10,7 @@ import (
 	"kvsh/format"
 	"kvsh/format/charset"
 	"kvsh/format/files/internal/codec"
-	"kvsh/repl/words"
+	"kvsh/format/words"
 )
 
 // EmptyPatch is the script that stands for no changes. It has a comment line, so that import can

@@ -3,6 +3,8 @@
 // manual, such as "undo restores the earlier state" and "a dry run predicts the real one".
 //
 // To cover a new command, add it to generators. To state a new law, add it to laws. Only tests import this package.
+//
+// Other programs should not use this package.
 package lawtest
 
 import (
