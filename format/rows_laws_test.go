@@ -113,21 +113,28 @@ func checkRowsSafe(t *testing.T, mode Mode, out string, pairs [][2][]byte) {
 
 // Any bytes can be restored from the modes for programs.
 func TestRowsLossless(t *testing.T) {
+	readers := map[Mode]func(*testing.T, string) [][2][]byte{
+		TSV: readTSVLines, JSONL: readJSONLines, JSON: readJSONArray, CSV: readCSVLines,
+	}
+	for mode, m := range modes {
+		isForPrograms := m.shape == delimited || m.shape == objects
+		if isForPrograms && readers[Mode(mode)] == nil {
+			t.Errorf("readers has no entry for the mode %s", m.name)
+		}
+	}
+
 	rnd := search.Rand(t)
 	for range testenv.SizeFor(t, 250, 1000) {
 		pairs := randomPairs(rnd)
-		for _, c := range []struct {
-			mode Mode
-			read func(*testing.T, string) [][2][]byte
-		}{{TSV, readTSVLines}, {JSONL, readJSONLines}, {JSON, readJSONArray}, {CSV, readCSVLines}} {
-			out := writeRows(t, Options{Mode: c.mode}, pairs)
-			got := c.read(t, out)
+		for mode, read := range readers {
+			out := writeRows(t, Options{Mode: mode}, pairs)
+			got := read(t, out)
 			if len(got) != len(pairs) {
-				t.Fatalf("mode %v: %d rows, want %d:\n%s", c.mode, len(got), len(pairs), out)
+				t.Fatalf("mode %v: %d rows, want %d:\n%s", mode, len(got), len(pairs), out)
 			}
 			for i := range got {
 				if !bytes.Equal(got[i][0], pairs[i][0]) || !bytes.Equal(got[i][1], pairs[i][1]) {
-					t.Fatalf("mode %v: row %d = %q, want %q", c.mode, i, got[i], pairs[i])
+					t.Fatalf("mode %v: row %d = %q, want %q", mode, i, got[i], pairs[i])
 				}
 			}
 		}

@@ -1,6 +1,7 @@
 package arch
 
 import (
+	"go/types"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,8 +12,10 @@ import (
 
 // Only package format compares output modes, so a new mode needs no change elsewhere.
 func TestCommandsDoNotCompareModes(t *testing.T) {
-	const mode = `format\.(Auto|Raw|Pretty|JSONL?|CSV|TSV|NUL|Kvsh|Env|Table|Markdown|Vertical)\b`
-	comparison := regexp.MustCompile(`(==|!=|\bcase) ` + mode)
+	comparison := regexp.MustCompile(`(==|!=|\bcase) format\.(` + strings.Join(modeConstants(t), "|") + `)\b`)
+	if !comparison.MatchString("mode == format.CSV") {
+		t.Fatalf("the pattern %s finds no comparison", comparison)
+	}
 	err := filepath.WalkDir(filepath.Join(root(t), "cmd"), func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
@@ -26,4 +29,20 @@ func TestCommandsDoNotCompareModes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// modeConstants returns the names of the constants of type format.Mode.
+func modeConstants(t *testing.T) (names []string) {
+	t.Helper()
+	const path = module + "/format"
+	format, err := compile(t, path).Import(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range format.Scope().Names() {
+		if c, ok := format.Scope().Lookup(name).(*types.Const); ok && c.Type().String() == path+".Mode" {
+			names = append(names, name)
+		}
+	}
+	return names
 }
