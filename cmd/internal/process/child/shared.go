@@ -163,15 +163,11 @@ func (m *merger) close(ctx context.Context) (err error) {
 // goes on copying from the pipe to file.
 func handOverToCat(r *relay, file *os.File) {
 	r.catchUp()
-	path, findErr := exec.LookPath("cat")
-	cat := &exec.Cmd{
-		Path:        path,
-		Args:        []string{"cat"},
-		Err:         findErr,
-		Stdin:       r.pipe,
-		Stdout:      file,
-		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
-	}
+
+	// command -p finds cat even if PATH is not set.
+	cat := exec.Command("/bin/sh", "-c", "command -p cat")
+	cat.Stdin, cat.Stdout = r.pipe, file
+	cat.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if !r.isOver && cat.Start() == nil {
 		go cat.Wait()
 	}
