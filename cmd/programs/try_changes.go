@@ -134,7 +134,7 @@ func (t *trial) checkSettings(ctx context.Context) error {
 	}
 
 	for _, changed := range settings {
-		if slices.Contains(t.settings, changed) {
+		if slices.ContainsFunc(t.settings, changed.HasEffectOf) {
 			continue
 		}
 		// review applies this one setting to the real database.

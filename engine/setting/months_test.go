@@ -19,3 +19,22 @@ func TestMonthsAndYears(t *testing.T) {
 		}
 	}
 }
+
+func TestHasEffectOf(t *testing.T) {
+	for _, c := range []struct {
+		a, b Setting
+		want bool
+	}{
+		{Setting{Keep, "1y"}, Setting{Keep, "365d"}, true},
+		{Setting{Keep, "10y"}, Setting{Keep, "87600h0m0s"}, true},
+		{Setting{Keep, "10y"}, Setting{Keep, StoredFeedKeep}, false}, // Only a feed has a size limit.
+		{Setting{Keep, "1y"}, Setting{Keep, "364d"}, false},
+		{Setting{Keep, "bad"}, Setting{Keep, "worse"}, false},
+		{Setting{Fsync, Always}, Setting{Fsync, Always}, true},
+		{Setting{Fsync, "1s"}, Setting{Keep, "1s"}, false},
+	} {
+		if got := c.a.HasEffectOf(c.b); got != c.want {
+			t.Errorf("%v.HasEffectOf(%v) = %v, want %v", c.a, c.b, got, c.want)
+		}
+	}
+}

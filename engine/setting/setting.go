@@ -58,6 +58,20 @@ func IsRaised(stored string) bool {
 	return err == nil && keep > DefaultKeepSpan && stored != StoredFeedKeep
 }
 
+// HasEffectOf reports whether two settings have the same name and the same effect. For example, Keep may
+// be spelled 1y or 365d.
+func (s Setting) HasEffectOf(other Setting) bool {
+	if s.Name != Keep || other.Name != Keep {
+		return s == other
+	}
+	span, err := ParseKeep(s.Value)
+	otherSpan, otherErr := ParseKeep(other.Value)
+	if err != nil || otherErr != nil {
+		return s == other
+	}
+	return span == otherSpan && IsRaised(s.Value) == IsRaised(other.Value)
+}
+
 // Defaults lists every setting with its default value.
 var Defaults = []Setting{{Fsync, Always}, {Keep, DefaultKeep}, {Replica, "off"}}
 
