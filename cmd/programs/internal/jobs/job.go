@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"syscall"
@@ -22,8 +21,6 @@ import (
 	"kvsh/engine/disk/manifest"
 	"kvsh/engine/lockfile"
 	"kvsh/format/secret"
-
-	"golang.org/x/sys/unix"
 )
 
 // jobLockPrefix begins the name of the lock of a job. That lock differs from the one that "kvsh
@@ -300,7 +297,7 @@ func (w *Worker) finish(ctx context.Context, c *claim) error {
 	}
 
 	stop := cmp.Or(c.result.Stopped, c.result.Err)
-	if c.result.Failure != nil && slices.ContainsFunc(w.Outputs, hasNoReader) {
+	if c.result.Failure != nil && slices.ContainsFunc(w.Outputs, proc.HasNoReader) {
 		// Every further job would fail too, as in work | head.
 		stop = cmp.Or(stop, error(syscall.EPIPE))
 	}
@@ -357,17 +354,6 @@ func (w *Worker) retry(ctx context.Context, c *claim) error {
 		return nil
 	}
 	return w.start(ctx, c)
-}
-
-// hasNoReader reports whether w is a pipe whose other end is closed.
-func hasNoReader(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	fds := []unix.PollFd{{Fd: int32(f.Fd()), Events: unix.POLLOUT}}
-	_, err := unix.Poll(fds, 0)
-	return err == nil && fds[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0
 }
 
 // putBack returns a job to the queue, ahead of the jobs that have not been looked at.
