@@ -102,10 +102,11 @@ func dotCommandsAndSettings(t *testing.T) (commands, settings []string) {
 	return commands, settings
 }
 
-// environmentVariables returns the variables that the source of the commands reads or sets.
+// environmentVariables returns the variables that the commands and the stores on servers read or set.
 func environmentVariables(t *testing.T) []string {
 	files := slices.DeleteFunc(repositoryFiles(t, ".go"), func(path string) bool {
-		return !strings.HasPrefix(path, "cmd/") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "test/")
+		isOfCommands := strings.HasPrefix(path, "cmd/") || strings.HasPrefix(path, "engine/remote/")
+		return !isOfCommands || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "test/")
 	})
 	use := regexp.MustCompile(`(?:Getenv|LookupEnv|UserDir)\("(\w+)"|"((?:KVSH|ETCDCTL|REDIS|REDISCLI)_[A-Z_]*)`)
 	var names []string

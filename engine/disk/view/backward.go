@@ -35,7 +35,7 @@ type Filter func(*log.Record, *log.Operation) bool
 // Backward calls f with the transactions and the damaged places from revision to down to revision
 // from, both included. If to is 0, it begins at the end of the log. It needs only the segments, so
 // it can read a database that cannot be opened. A transaction and its slices are valid only during
-// the call. repair.Records is the public form of this function.
+// the call.
 //
 // If mayWant is not nil, Backward verifies but does not copy or report most transactions without a
 // wanted write. It always reports damage, imports, empty transactions and the oldest transaction of

@@ -56,7 +56,7 @@ func testLocks(t *testing.T, f func(t *testing.T, server *lockServer, lock func(
 	})
 }
 
-func TestLock(t *testing.T) {
+func TestLockOnServer(t *testing.T) {
 	testLocks(t, func(t *testing.T, _ *lockServer, lock func(time.Duration) (context.Context, func(), error)) {
 		held, release, err := lock(0)
 		if err != nil {
