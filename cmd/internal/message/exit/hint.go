@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 
@@ -42,6 +43,8 @@ func HintOf(err error) notice.Notice {
 		return notice.Hint("set TMPDIR to a directory that you can write to")
 	case isTempDirFull(err):
 		return notice.Hint("free space in " + os.TempDir() + ", or set TMPDIR to a directory on another disk")
+	case errors.Is(err, exec.ErrNotFound) && os.Getenv("PATH") == "":
+		return notice.Hint("PATH is not set; set it, or give the program's full path")
 	case errors.Is(err, unix.ENOEXEC):
 		return notice.Hint("a script needs a first line such as #!/bin/sh")
 	case errors.Is(err, engine.ErrReplica):

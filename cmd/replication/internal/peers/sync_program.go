@@ -178,7 +178,7 @@ func (p *programSync) explainNoAnswer(err error, noAnswer *syncer.NoAnswerError)
 // noAnswerHint returns the hint for a program that has not answered. output is the text that it
 // printed instead, and may be empty.
 func (p *programSync) noAnswerHint(output string) notice.Notice {
-	const advice = `the program must run "kvsh DB sync --stdio", using this version of kvsh or a later one`
+	const advice = `the program must run "kvsh DB sync --stdio", using this version of kvsh`
 	self, selfErr := os.Executable()
 	kvshIndex := slices.Index(p.program, "kvsh")
 	runsKvshOverSSH := p.program[0] == "ssh" && kvshIndex > 1
