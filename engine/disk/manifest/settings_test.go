@@ -23,6 +23,9 @@ func declaredSettings(t *testing.T) (names []string) {
 	}
 
 	err := filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
+		if path == "../../remote" {
+			return fs.SkipDir // A server has no manifest.
+		}
 		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
