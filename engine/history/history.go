@@ -72,8 +72,8 @@ type Loader interface {
 	// LoadWith must honor IfNewest. If such a load commits, its revision is the one after IfNewest.
 	engine.Loader
 
-	// LoadsAnySize does nothing. It tells a Loader from a store such as a server, whose loads take
-	// options too, but are limited in size.
+	// LoadsAnySize is a marker method. A store on a server also has LoadWith, but it limits the size
+	// of a load, and so must not count as a Loader.
 	LoadsAnySize()
 }
 

@@ -25,8 +25,8 @@ var ErrReplicaMissing = errors.New("the replica of earlier sends is missing")
 // remembers the name if this process may write to it. If the receiver of a later call with that
 // name has no database, SendTo returns ErrReplicaMissing, unless create is set.
 //
-// Unlike Send, it also notices a receiver behind a filter, such as pv, that has left without an
-// answer.
+// Unlike Send, it notices that the receiver has exited without answering even if the stream goes
+// through a filter such as pv.
 func (db *DB) SendTo(ctx context.Context, name string, create bool, to io.Writer, answers io.Reader, follow bool) (engine.Rev, error) {
 	s := db.newSender(to, answers, follow)
 	s.probes = true

@@ -13,8 +13,7 @@ type Overwrite struct {
 	LeavesAlone func(key string) bool
 }
 
-// An OverwriteTx is a transaction on a server, as its Update and LoadComputed pass it to their
-// functions.
+// An OverwriteTx is the transaction that a Store passes to the callback of Update or LoadComputed.
 type OverwriteTx interface {
 	// MeanToOverwrite makes the transaction commit as an Overwrite. isProtected reports whether a
 	// value, such as a secret, must not be replaced unless the transaction has seen it.

@@ -58,8 +58,8 @@ func IsRaised(stored string) bool {
 	return err == nil && keep > DefaultKeepSpan && stored != StoredFeedKeep
 }
 
-// HasEffectOf reports whether two settings have the same name and the same effect. For example, Keep may
-// be spelled 1y or 365d.
+// HasEffectOf reports whether two settings have the same name and the same effect, as the values 1y
+// and 365d of Keep do.
 func (s Setting) HasEffectOf(other Setting) bool {
 	if s.Name != Keep || other.Name != Keep {
 		return s == other

@@ -140,8 +140,8 @@ func members(t types.Type) (all []types.Object) {
 // An objectSet is a set of names that includes the types that they need.
 type objectSet map[types.Object]bool
 
-// add adds a name, and the types in its declaration. Whoever implements an interface must read and
-// build the values in its methods, so their types come with all their fields and methods.
+// add adds a name and the types in its declaration. For an interface, it also adds the fields and
+// methods of those types, because an implementation has to use them.
 func (s objectSet) add(o types.Object) {
 	if s[o] || o.Pkg() == nil || !strings.HasPrefix(o.Pkg().Path(), module+"/") {
 		return

@@ -68,8 +68,7 @@ func (c *Conn) Load(ctx context.Context, writes Writes, o LoadOptions) (engine.L
 	})
 }
 
-// LargeOptions are the options of UpdateLarge. They apply only if it commits by itself, and so not
-// in an open transaction or a dry run.
+// LargeOptions are the options of UpdateLarge. It ignores them in an open transaction or a dry run.
 type LargeOptions struct {
 	Local     local.LargeOptions // for a local store
 	Overwrite *remote.Overwrite  // for a server; may be nil

@@ -22,8 +22,8 @@ import (
 //	exact merge     (3, 4, 7) (7, 7, 9)
 //	inexact merge   (3, 7, 9)
 
-// settingErased is a hidden setting with a line for each engine.Erasure. It lacks what releases up
-// to 0.4.0 have erased.
+// settingErased is a hidden setting with a line for each engine.Erasure. Releases up to 0.4.0 did
+// not record their erasures.
 const (
 	settingErased = "erased"
 	erasureFormat = "%q %q %d %d %d\n"

@@ -68,8 +68,8 @@ func (got inflation) agreesWith(standard inflation) bool {
 	return bytes.HasPrefix(got.content, standard.content)
 }
 
-// The standard library defines what a run means. Our decoder must read a snapshot alike, and a
-// salvage must find the same ends of runs, and no less of a run that is cut off.
+// compress/flate is the reference decoder. Ours must read a snapshot in the same way. In a salvage,
+// it must find the same ends of runs, and recover at least as much of a truncated run.
 func TestDecodersAgree(t *testing.T) {
 	levels := []int{flate.BestSpeed, flate.BestSpeed, flate.DefaultCompression, flate.HuffmanOnly, flate.NoCompression}
 	search.Rounds(t, testenv.SizeFor(t, 40, 400), func(t *testing.T, r *rand.Rand) {

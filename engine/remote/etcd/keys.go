@@ -19,9 +19,9 @@ import (
 // key. A trim removes old log entries, and the tombstones and expired values that it finds in the
 // index of expiries, under expiryPrefix.
 
-// These are the keys of a database. Each follows backend.prefix, which is kvsh/NAME/. Stored data
-// has them, so none may change. Numbers in a key have 16 hexadecimal digits, so that they sort
-// numerically. Numbers in a value are decimal, and separated by spaces.
+// These are the keys of a database. Each follows backend.prefix, which is kvsh/NAME/. They are
+// part of the stored format, so none may change. Numbers in a key have 16 hexadecimal digits, so
+// that they sort numerically. Numbers in a value are decimal, and separated by spaces.
 const (
 	// The head, the header of the database, is all keys that begin with headKey; see parseHead.
 	headKey     = "h"  // the newest revision and its stamp; every commit compares it, which puts the commits in order

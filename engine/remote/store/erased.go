@@ -16,8 +16,8 @@ import (
 // For example, if revision 5 has set a key and Forget deletes it in revision 9, the erasure has
 // First 5, Last 5 and End 9. It hides the revisions 5 to 8.
 
-// erasedSetting is the setting that holds the list. Users do not see it. It lacks what releases up
-// to 1.0.0 have erased.
+// erasedSetting is the setting that holds the list. Users do not see it. Releases up to 1.0.0 did
+// not record their erasures.
 const erasedSetting = "erased"
 
 // Erasures returns the list of erasures. The function history.Erasures calls it.

@@ -21,10 +21,10 @@ func HasNoReader(w io.Writer) bool {
 	return err == nil && fds[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0
 }
 
-// WhileRead runs follow, which writes to w only now and then. If w loses its reader, WhileRead
-// cancels follow within a second, and returns EPIPE. Like tail -f, a follower then ends its
-// pipeline without waiting for the next write.
-func WhileRead(ctx context.Context, w io.Writer, follow func(context.Context) error) error {
+// UntilPipeCloses runs follow, which writes to w only now and then. If w loses its reader, it
+// cancels follow within a second, and returns EPIPE. As with tail -f, the pipeline then ends
+// without waiting for the next write.
+func UntilPipeCloses(ctx context.Context, w io.Writer, follow func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {

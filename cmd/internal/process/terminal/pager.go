@@ -181,7 +181,7 @@ func (p *pager) start(reason startReason) error {
 	return nil
 }
 
-// newCommand returns the filter's command, to be run by sh. If a signal cancels the context with a
+// newCommand returns the filter's command, to be run by sh. If a signal cancels the context with an
 // exit.SignalError, that signal is passed on to the program.
 func (p *pager) newCommand(reason startReason) *exec.Cmd {
 	c := exec.CommandContext(p.ctx, "/bin/sh", "-c", p.filter.Command)
