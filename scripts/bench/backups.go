@@ -32,7 +32,7 @@ func commandTitle(words []string) string { return "`" + strings.Join(words, " ")
 
 // saveSnapshot measures a command that takes the name of a new snapshot as its last word.
 func (b *bench) saveSnapshot(words ...string) error {
-	path := b.temp("saved")
+	path := b.temp("saved.kvs")
 	return b.measure(row{
 		title: commandTitle(words),
 		kvsh: func(k *binary) job {
