@@ -7,8 +7,8 @@
 //	<!-- help modes: Output modes -->
 //	## Output modes
 //
-// The topic ends at the next heading of the same or a higher level. In addition, each page that
-// README.md lists is a guide, which help can show and search. Pages are parsed only on demand.
+// The topic ends at the next heading of the same or a higher level. In addition, each page in the
+// tables of README.md is a guide, which help can show and search. Pages are parsed only on demand.
 //
 // Other programs should not use this package.
 package docs
@@ -19,7 +19,11 @@ import (
 	"strings"
 )
 
-//go:embed *.md
+// pages holds the index and the guides. The pages for contributors are left out.
+//
+//go:embed README.md tutorial.md shell.md scripting.md recipes.md log-and-undo.md queries.md
+//go:embed import-export.md secrets.md backup.md recovery.md replication.md redis-etcd.md
+//go:embed redis-clients.md go.md reference.md glossary.md guarantees.md corner-cases.md
 var pages embed.FS
 
 // topicPages names the page that holds each topic, in the order in which help lists them.
