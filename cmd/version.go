@@ -13,7 +13,7 @@ import (
 )
 
 // lastRelease is the release that these sources descend from. scripts/version.sh reads this line.
-const lastRelease = "v1.11.0"
+const lastRelease = "v2.0.0"
 
 // Version is the output of scripts/version.sh, set by the linker. It is empty after a plain go build.
 var Version string

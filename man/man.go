@@ -20,7 +20,7 @@ import (
 
 // Date is the date on every page. It is updated by hand for a release, so that generating the pages
 // is reproducible.
-const Date = "2027-01-04"
+const Date = "2027-01-09"
 
 // A Page is the content of one man page.
 type Page struct {
