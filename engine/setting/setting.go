@@ -1,5 +1,20 @@
 // Package setting knows the settings of a database: their names, their values, and what these mean.
 // Other programs should not use this package.
+//
+// # Adding a setting
+//
+//  1. Declare its name, and add it to [Defaults]. Validate its value in [Check].
+//  2. Read it with Manifest.Setting, as engine/local/fsync.go does. Add it to scopes in
+//     engine/disk/manifest/settings.go, which says whether a setting goes into snapshots, replicas
+//     and clones, and survives an erasure. A hidden setting needs a row too.
+//  3. Add it to the table in engine/local/info_test.go, and write a test for its behavior.
+//  4. Update the help for config, and docs/reference.md.
+//
+// A setting does not need a new format version. MANIFEST is a text file, and kvsh preserves
+// settings that it does not recognize.
+//
+// A setting of the interactive shell belongs in ShellSettings instead, in
+// cmd/internal/session/settings_commands.go.
 package setting
 
 import (

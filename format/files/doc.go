@@ -18,4 +18,16 @@
 // jsonfile. The families share package codec, and none imports another.
 //
 // Other programs should not use this package.
+//
+// # Adding a format
+//
+//  1. Write a reader in the package of its family. It takes a codec.Job: it parses In, passes
+//     records to Out, and tells Report what it assumed. A writer is a codec.Encoder.
+//     internal/dumps/dump.go has both. A format that maps to JSON needs only a conversion, like
+//     internal/tomlfile. In a comment, say how a truncated file is detected.
+//  2. In formats.go, add a constant after the existing formats, and an entry to the table formats.
+//  3. Test it in its package, with filetest. Add a new package to scripts/arch/arch_test.go. Add a
+//     format that is also exported to bothWays in roundtrip_test.go. Test another program's format
+//     against that program.
+//  4. Add it to docs/import-export.md, and run make generate.
 package files

@@ -1,7 +1,24 @@
-// Package doctest tests the documentation. In each of the project's own Markdown files, links and
-// source paths must resolve, and examples must print what the page shows. To test one page:
+// Package doctest tests the documentation. In each of the project's own Markdown files, links,
+// source paths and test names must resolve, and examples must print what the page shows. To test
+// one page:
 //
 //	go test ./scripts/doctest -run Pages/backup.md
+//
+// # Writing a page
+//
+// The pages in docs/ are installed with kvsh, and those for users are also built into its help. So
+// keep to the Markdown that the help renderer supports: headings, paragraphs, flat lists, tables,
+// code blocks, inline links and emphasis. List each page in docs/README.md. The comment of package
+// docs says how a section becomes a help topic and a man page. Run make generate after you change a
+// topic or a help string.
+//
+// The page of a task begins with the most common command, its whole output and what that means, and
+// then varies it. Exceptions come last, under "Pitfalls", unless ignoring one on the main path loses
+// data. What concerns only sync, replicas, servers or secrets goes into one closing section. Explain
+// a term where it is first used, and add it to docs/glossary.md.
+//
+// Flags and exact rules belong in docs/reference.md, limits in docs/guarantees.md, and corner cases
+// in docs/corner-cases.md.
 //
 // # Examples
 //
