@@ -27,8 +27,8 @@ import (
 func (c *checker) probe() error {
 	c.ctx = progress.Begin(c.ctx, progress.Progress{Doing: "read"})
 
-	// MARK, the file that says where the log ends, is exact only if it was written since the
-	// machine started. Without an exact MARK, Load scans the log for its end.
+	// MARK is exact only if it was written since the machine started. Without an exact MARK, Load
+	// scans the log for its end.
 	var exactMark *log.Mark
 	boot := vfs.BootOf(c.dir)
 	if c.hasMark && c.mark.Current(boot) {

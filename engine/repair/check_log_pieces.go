@@ -20,8 +20,7 @@ import (
 // database needs a repair. For a damaged place, the answer is:
 //
 //   - no, if the damage is in the torn tail: the unfinished write that crash recovery will cut off.
-//   - yes, if the revision was flushed to the tables, or if MARK covers it. MARK is the file that
-//     says where the last commit ended.
+//   - yes, if the revision was flushed to the tables, or if MARK covers it.
 //   - unknown otherwise, unless a later record shows that the commit was durable (setAcknowledged).
 type pieceChecker struct {
 	*checker

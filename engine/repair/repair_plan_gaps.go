@@ -58,8 +58,8 @@ func (g *gatherer) lostBefore() engine.Rev {
 //
 // Some losses leave no gap. Only MANIFEST records gaps, so a snapshot without history has none. If
 // MANIFEST and its duplicate are lost, lost history cannot be told from history that was removed
-// because of its age. The loss of MARK, the file that says where the log ends, leaves no "end" gap
-// if a write has recreated the file, or if there is nothing to repair.
+// because of its age. The loss of MARK leaves no "end" gap if a write has recreated the file, or if
+// there is nothing to repair.
 func (g *gatherer) gaps() []engine.Gap {
 	p := g.plan
 	gaps := slices.Concat(view.Gaps(g.ctx, g.db.dir, g.db.man), p.LogGaps, inexactStates(g.losses, p.Rev))

@@ -23,9 +23,8 @@ import (
 // nothing contradicts is assumed to be authoritative in two cases:
 //
 //   - It was saved from this copy.
-//   - This copy wrote its last commit, as is the case for a replica, and MARK (the file that says
-//     where the log ends) does not show the snapshot to be ahead. The replica must not have lost
-//     data in a repair of its own.
+//   - This copy wrote its last commit, as is the case for a replica, and MARK does not show the
+//     snapshot to be ahead. The replica must not have lost data in a repair of its own.
 //
 // A replica that has become a primary and has writes of its own fails the second test. So does a
 // snapshot that ends in a delete and has no log record of it, which can happen to a replica's

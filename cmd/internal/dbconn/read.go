@@ -151,9 +151,9 @@ func (c *Conn) Family(tx engine.Tx) engine.Tx {
 	return tx.In(c.options.Family)
 }
 
-// WarnIfEndUnknown warns if the open database has lost MARK, the file that holds the commit
-// watermark. Without MARK, the engine cannot tell whether the log has lost its last transactions,
-// so the newest state may be out of date. Each store is checked only once.
+// WarnIfEndUnknown warns if the open database has lost MARK. Without MARK, the engine cannot tell
+// whether the log has lost its last transactions, so the newest state may be out of date. Each
+// store is checked only once.
 func (c *Conn) WarnIfEndUnknown(ctx context.Context) {
 	db, ok := c.store.(*local.DB)
 	if !ok || c.store == c.endChecked {

@@ -12,8 +12,7 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// The file MARK of a database records up to which record the log has been acknowledged (see
-// log.MarkFile). Without it, the end of the log is unknown: a log that has lost its last commits
+// Without MARK (see log.Mark), the end of the log is unknown: a log that has lost its last commits
 // looks just like a complete one.
 
 // IsEndUnknown reports whether the MARK of the database at path is missing, damaged or from another

@@ -127,8 +127,8 @@ func (p Position) Matches(q Position) bool {
 const ScanBuffer = 64 << 10
 
 // A BadPlace is the error for bytes that are not the next record. They may be a torn tail, which an
-// interrupted write leaves, or damage. Only the caller can tell which, from the commit watermark in
-// MARK and from later records. Package recovery does that.
+// interrupted write leaves, or damage. Only the caller can tell which, from MARK and from later
+// records. Package recovery does that.
 type BadPlace struct {
 	At     Position // after the last good record
 	Reason string

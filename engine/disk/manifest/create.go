@@ -21,7 +21,7 @@ func Create(dir *vfs.Dir, man *Manifest, boot vfs.BootID) error {
 		return engine.ErrExists
 	}
 
-	// Write an empty log, and a MARK (the commit watermark) that points to its start.
+	// Write an empty log, and a MARK that points to its start.
 	if err := MakeFolders(dir, log.Dir, log.HistoryDir, table.Dir, QuarantineDir); err != nil {
 		return err
 	}

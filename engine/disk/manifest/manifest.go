@@ -208,7 +208,7 @@ func intactManifest(name string, text []byte, err error) (m *Manifest, bad *engi
 
 // ownManifest chooses between two intact manifests with different identities, which means that
 // somebody has copied one of the files from another database. The valid manifest has the same copy
-// ID as MARK, the file with the commit watermark.
+// ID as MARK.
 func ownManifest(dir *vfs.Dir, first, second *Manifest) (*Manifest, *engine.CorruptError, error) {
 	const foreign = "belongs to another database"
 	b, err := ReadFile(dir, log.MarkFile)

@@ -27,7 +27,7 @@ func (e *LogEnd) TornAnswer() Answer {
 		// copy.
 		return MaybeAcknowledged
 	case e.Lost > e.End.Rev:
-		// The commit watermark in MARK is past the end of the log.
+		// MARK points past the end of the log.
 		return Acknowledged
 	case e.Current || e.Man.Setting(setting.Fsync, setting.Always) == setting.Always:
 		// Either MARK is exact and does not cover the tail, or writers sync before they

@@ -2,9 +2,9 @@
 //
 // Other programs should not use this package.
 //
-// A commit appends its record to the log, and then writes the new end of the log to the file MARK,
-// the commit watermark. Only then is it acknowledged. MARK is never synced, so it is exact only if
-// the machine has not restarted since it was written. Otherwise it may be older than the log.
+// A commit appends its record to the log, and then writes the new end of the log to MARK. Only then
+// is it acknowledged. MARK is never synced, so it is exact only if the machine has not restarted
+// since it was written. Otherwise it may be older than the log.
 //
 // A writer recovers the log under the write lock, before its first commit, and again if another
 // process has written since. [Inspect] finds the log in one of these states, whose names come from

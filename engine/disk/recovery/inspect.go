@@ -12,10 +12,10 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// Inspect scans the log and compares its end with MARK, the commit watermark. It decides which
-// bytes are a torn tail, which recovery may remove, and which are damage, which must stay for a
-// repair. MARK is exact if it was written since the machine started. After a restart it may be
-// older than the log, and only its field Durable says which records must have survived.
+// Inspect scans the log and compares its end with MARK. It decides which bytes are a torn tail,
+// which recovery may remove, and which are damage, which must stay for a repair. MARK is exact if
+// it was written since the machine started. After a restart it may be older than the log, and only
+// its field Durable says which records must have survived.
 //
 // Suppose that MARK ends at revision 7, with Durable 5:
 //
@@ -32,9 +32,8 @@ type LogEnd struct {
 	Man   *manifest.Manifest
 	Stale *engine.CorruptError
 
-	// Mark is the content of MARK, the file that says where the last commit ended. If it cannot be
-	// used, MarkBad says why. Current means that MARK is exact: it was written since the machine
-	// started, and no record shows it to be out of date.
+	// Mark is the content of MARK. If it cannot be used, MarkBad says why. Current means that MARK
+	// is exact: it was written since the machine started, and no record shows it to be out of date.
 	Mark    log.Mark
 	MarkBad string
 	Current bool

@@ -81,8 +81,8 @@ func (e *LogEnd) warnOfLosses(notify func(engine.Notice)) {
 // builds on this state.
 func (e *LogEnd) syncLog(dir *vfs.Dir) error {
 	if !e.Current {
-		// MARK, the commit watermark, is not exact, so any record after the last one that is known
-		// to be durable may be only in the page cache.
+		// MARK is not exact, so any record after the last one that is known to be durable may be
+		// only in the page cache.
 		durable := e.Man.Flushed.Rev
 		if e.hasMark() {
 			durable = max(durable, e.Mark.Durable)

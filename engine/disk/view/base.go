@@ -21,8 +21,8 @@ import (
 
 // The state of a database is in two places. The file MANIFEST lists the tables, which hold every
 // commit up to the flushed revision. The later commits are only in the log, and are called its
-// tail. The file MARK holds the commit watermark, which says where the tail ends. If MARK may be
-// out of date, as after a reboot, the log is read to find its end.
+// tail. MARK says where the tail ends. If MARK may be out of date, as after a reboot, the log is
+// read to find its end.
 //
 //	revision 1 ........... Man.Flushed.Rev | Man.Flushed.Rev+1 ........... MARK
 //	         tables (Base.Runs)            |          log (Base.Tail)

@@ -122,7 +122,7 @@ func (t *Tail) stream(at engine.Rev, f func(*log.Record) error) error {
 			return err
 		}
 		// Do not stop at the last record of the tail. log.Scan must go on to compare that record
-		// with t.to, which normally comes from the commit watermark (MARK).
+		// with t.to, which normally comes from MARK.
 		if r.Rev >= at && at < t.to.Rev {
 			return log.ErrStop
 		}

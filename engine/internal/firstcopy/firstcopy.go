@@ -106,10 +106,10 @@ func unpackStream(ctx context.Context, in io.Reader, dir *vfs.Dir, o backup.Opti
 	return man, errors.Join(dir.Remove(temp), dir.SyncDir(table.Dir))
 }
 
-// forgetBootID clears the boot ID in MARK, the commit watermark file, of a database that is about
-// to be swapped in. This process may be killed right after the swap, before it has synced the
-// parent directory, so the first writer must sync it. When the log is not empty, as here, a
-// writer's recovery does that only if MARK has no boot ID.
+// forgetBootID clears the boot ID in the MARK of a database that is about to be swapped in. This
+// process may be killed right after the swap, before it has synced the parent directory, so the
+// first writer must sync it. When the log is not empty, as here, a writer's recovery does that only
+// if MARK has no boot ID.
 func forgetBootID(dir *vfs.Dir) {
 	file, _ := log.OpenMark(dir, os.O_RDWR)
 	if file == nil {
