@@ -16,8 +16,9 @@ import (
 // the base, as Git does. It compares a cell with the base to see who has changed it: the person who
 // edited the sheet, someone who wrote to the database, or both.
 //
-// A base holds checksums, and refers to no revision. So it needs no history, and it does not depend
-// on the order of rows or columns:
+// A revision number would be a shorter base, but the history is kept for only a week by default,
+// and synced copies number their revisions differently. A base therefore holds checksums. It needs
+// no history, and it does not depend on the order of rows or columns:
 //
 //	size  field
 //	4     CRC-32 (IEEE) of everything after this field; all checksums are little-endian

@@ -62,6 +62,7 @@ func writeJobs(t *testing.T, file string, n int, status string) {
 	}
 }
 
+// A cancelled command leaves all of its writes or none, in a transaction too.
 func TestLawCancelledWriteIsAllOrNothing(t *testing.T) {
 	anywhere := []string{
 		"set -F status job:1 new", "mset job:1 x job:2 y z 1", "incr n", "del job:1 job:2 job:3",

@@ -44,6 +44,7 @@ var notInPathUses = strings.Fields("begin commit rollback shell help man complet
 // printsTimes are the commands whose output differs from run to run.
 var printsTimes = strings.Fields("show history log info check snapshot repair compact")
 
+// A command gives the same result under every spelling of its paths.
 func TestLawEverySpellingOfAPath(t *testing.T) {
 	for _, spec := range cmdline.Registered() {
 		isUse := func(line string) bool { return strings.Fields(line)[0] == spec.Name }

@@ -127,7 +127,8 @@ func (a *walAppender) Last() (engine.Rev, error) {
 
 // Close closes the library's file directly, because wal.Log.Close would sync it first. That sync
 // takes as long as a commit, and leaves the file open if it fails. It could also swallow a disk
-// error, which the kernel may report to only one sync.
+// error, which the kernel may report to only one sync. After a failed append, it would flush the
+// failed records to the disk before they are rolled back.
 func (a *walAppender) Close() error {
 	if a.file.IsNil() { // the library could not open the next segment
 		return nil

@@ -1,4 +1,9 @@
 // Package pipeline runs jobs on all processors, and returns their results in order.
+//
+// Most of the time of a backup goes into DEFLATE. Each block is compressed on its own, so snapshot
+// save, verify and restore pass the blocks through a pipeline. The bytes of the file and the order
+// of reported faults do not depend on the number of processors. Decryption, and the compression of
+// a history, use only one.
 package pipeline
 
 import (
