@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"time"
 
 	"kvsh/cmd/internal/backups"
@@ -13,6 +12,7 @@ import (
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/message/quote"
+	"kvsh/cmd/internal/process/child"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/engine/ospath"
@@ -132,7 +132,7 @@ func FindRemote() string {
 			return path
 		}
 	}
-	path, err := exec.LookPath(remoteProgram)
+	path, err := child.LookPath(remoteProgram)
 	if err != nil {
 		return "" // With exec.ErrDot, path depends on the working directory, and must not be run.
 	}

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// lookPath is like exec.LookPath, but finds the same program as sh if an entry of PATH has ".."
+// LookPath is like exec.LookPath, but finds the same program as sh if an entry of PATH has ".."
 // after a symbolic link, as "$(dirname "$0")/../bin" can. exec.LookPath removes the ".." as text,
 // and so searches another directory.
-func lookPath(name string) (string, error) {
+func LookPath(name string) (string, error) {
 	if strings.Contains(name, "/") {
 		return exec.LookPath(name)
 	}

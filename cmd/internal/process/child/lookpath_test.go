@@ -40,9 +40,9 @@ func TestLookPathFindsTheProgramOfSh(t *testing.T) {
 			t.Fatalf("with PATH=%s, sh failed: %v", c.path, err)
 		}
 
-		found, err := lookPath("tool")
+		found, err := LookPath("tool")
 		if !errors.Is(err, c.wantErr) {
-			t.Errorf("with PATH=%s, lookPath returned the error %v, want %v", c.path, err, c.wantErr)
+			t.Errorf("with PATH=%s, LookPath returned the error %v, want %v", c.path, err, c.wantErr)
 			continue
 		}
 		if got, err := exec.Command(found).Output(); string(got) != string(want) {
@@ -51,7 +51,7 @@ func TestLookPathFindsTheProgramOfSh(t *testing.T) {
 	}
 
 	os.Unsetenv("PATH")
-	if found, err := lookPath("tool"); !errors.Is(err, exec.ErrNotFound) {
-		t.Errorf("without PATH, lookPath = %q, %v, want %v", found, err, exec.ErrNotFound)
+	if found, err := LookPath("tool"); !errors.Is(err, exec.ErrNotFound) {
+		t.Errorf("without PATH, LookPath = %q, %v, want %v", found, err, exec.ErrNotFound)
 	}
 }

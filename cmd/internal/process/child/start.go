@@ -89,7 +89,7 @@ var errNoKeeper = errors.New("the process that supervises the program was killed
 
 // IsProgram reports whether a word that the user has typed names a program that kvsh would run.
 func IsProgram(word string) bool {
-	_, err := lookPath(word)
+	_, err := LookPath(word)
 	return err == nil || errors.Is(err, exec.ErrDot)
 }
 
@@ -97,7 +97,7 @@ func IsProgram(word string) bool {
 func (c *Command) resolve() (path string, env []string, err error) {
 	path = c.Words[0]
 	if !strings.Contains(path, "/") {
-		path, err = lookPath(path)
+		path, err = LookPath(path)
 	}
 	if errors.Is(err, exec.ErrDot) && !c.IsImplied {
 		err = nil
