@@ -10,7 +10,7 @@ import (
 // Mode Env and the command exec turn keys into environment variables. Other people may be able to
 // write to the database, and a key such as PATH or LD_PRELOAD would let them run code as the user.
 // This file recognizes such variables. CheckEnv (rows_script.go) refuses them unless the user has
-// named the key.
+// named the key. No such list is complete, so the check guards only against accidents.
 
 // codeVariables returns patterns for the variables whose value can make a program run other code.
 // Such a variable names a program, a library, a package source or a configuration file, or holds
