@@ -12,7 +12,6 @@ import (
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/message/quote"
-	"kvsh/cmd/internal/process/child"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/engine/ospath"
@@ -132,7 +131,7 @@ func FindRemote() string {
 			return path
 		}
 	}
-	path, err := child.LookPath(remoteProgram)
+	path, err := ospath.LookPath(remoteProgram)
 	if err != nil {
 		return "" // With exec.ErrDot, path depends on the working directory, and must not be run.
 	}

@@ -18,6 +18,7 @@ import (
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/process/proc"
 	"kvsh/cmd/internal/process/terminal"
+	"kvsh/engine/ospath"
 )
 
 // Start does not fork the program itself. It takes a keeper, a second kvsh process that supervises
@@ -89,7 +90,7 @@ var errNoKeeper = errors.New("the process that supervises the program was killed
 
 // IsProgram reports whether a word that the user has typed names a program that kvsh would run.
 func IsProgram(word string) bool {
-	_, err := LookPath(word)
+	_, err := ospath.LookPath(word)
 	return err == nil || errors.Is(err, exec.ErrDot)
 }
 
@@ -97,7 +98,7 @@ func IsProgram(word string) bool {
 func (c *Command) resolve() (path string, env []string, err error) {
 	path = c.Words[0]
 	if !strings.Contains(path, "/") {
-		path, err = LookPath(path)
+		path, err = ospath.LookPath(path)
 	}
 	if errors.Is(err, exec.ErrDot) && !c.IsImplied {
 		err = nil
