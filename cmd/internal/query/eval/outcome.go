@@ -83,6 +83,11 @@ func (o *Outcome) addIncomparable(term *syntax.Term, v field.Value) {
 	if !o.isRisky || o.IsTrue || o.missesMatch {
 		return
 	}
+
+	// The risk may come from an earlier term of a list, whose order must not matter.
+	if clearlyDiffers(term, v, field.Incomparable) {
+		return
+	}
 	if term.Operand.IsSpelledAs(v) || (term.Operand.MayBeTime() && isDateInOtherFormat(v.Text())) {
 		o.missesMatch = true
 		o.setDoubt(field.Incomparable, v)
