@@ -42,6 +42,10 @@ func LeftoverTables(dir *vfs.Dir, man, next *manifest.Manifest, end log.Position
 		// No orphan is deleted either while these records cannot be read.
 		return nil, nil
 	}
+	if errors.Is(err, fs.ErrNotExist) {
+		// A segment is missing, which is damage rather than an I/O error.
+		return nil, &engine.CorruptError{File: log.Dir, Reason: err.Error()}
+	}
 	if err != nil {
 		return nil, err
 	}
