@@ -30,6 +30,8 @@ type modelRev struct {
 	state modelState
 	wrote map[modelKey]bool
 	time  int64 // Unix milliseconds
+
+	isUndo bool
 }
 
 // A model is what a database does, in the simplest way: it keeps every state
