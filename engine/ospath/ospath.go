@@ -8,6 +8,7 @@
 //
 // A program that mixes the two rules inspects one directory and then writes to another. So kvsh
 // uses this package in place of filepath's Abs, Clean, Dir and Join, which scripts/arch enforces.
+// LookPath searches PATH by the same rule.
 //
 // Other programs should not use this package.
 package ospath

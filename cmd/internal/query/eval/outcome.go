@@ -84,7 +84,8 @@ func (o *Outcome) addIncomparable(term *syntax.Term, v field.Value) {
 		return
 	}
 
-	// The risk may come from an earlier term of a list, whose order must not matter.
+	// An earlier term of a list may have set isRisky. Test this term too, so that the order of the
+	// list does not change the outcome.
 	if clearlyDiffers(term, v, field.Incomparable) {
 		return
 	}
