@@ -133,15 +133,31 @@ func (s Source) run(ctx context.Context, stderr io.Writer) ([]age.Identity, erro
 // parse reads an identity file, and moves the keys that it marks as replaced to the end.
 func (s Source) parse(r io.Reader) ([]age.Identity, error) {
 	var text strings.Builder
-	identities, err := age.ParseIdentities(io.TeeReader(r, &text))
-	if _, isReadError := errors.AsType[*fs.PathError](err); isReadError {
-		return nil, fmt.Errorf("cannot read the identity: %v", err)
+	in := &errorRecorder{r: r}
+	identities, err := age.ParseIdentities(io.TeeReader(in, &text))
+	if in.err != nil {
+		return nil, fmt.Errorf("cannot read the identity: %v", in.err)
 	}
 	if err != nil {
 		// Leave out age's error, which can quote a line of the file.
 		return nil, fmt.Errorf("%s is not an age identity (AGE-SECRET-KEY-1…)", s)
 	}
 	return demoteReplaced(identities, replacedKeys(text.String())), nil
+}
+
+// An errorRecorder remembers that a read has failed. The errors of age do not wrap their cause, so
+// they do not tell a failed read from a malformed key.
+type errorRecorder struct {
+	r   io.Reader
+	err error // never io.EOF
+}
+
+func (e *errorRecorder) Read(p []byte) (int, error) {
+	n, err := e.r.Read(p)
+	if err != nil && err != io.EOF {
+		e.err = err
+	}
+	return n, err
 }
 
 // Recipient returns the public key of an identity that Load returned. If all keys of the source

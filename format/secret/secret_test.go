@@ -258,3 +258,11 @@ func TestAddKeyKeepsTheOwner(t *testing.T) {
 		t.Errorf("the file belongs to %d:%d, want %d:%d", owner.Uid, owner.Gid, user, group)
 	}
 }
+
+// A file that cannot be read may hold the only key, so it must not be called invalid.
+func TestLoadReportsReadError(t *testing.T) {
+	_, err := Source{File: t.TempDir()}.Load(t.Context(), io.Discard)
+	if err == nil || !strings.Contains(err.Error(), syscall.EISDIR.Error()) {
+		t.Errorf("Load of a directory = %v, want %q", err, syscall.EISDIR)
+	}
+}
