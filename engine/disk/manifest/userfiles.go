@@ -76,6 +76,11 @@ type UserFile struct {
 // to become a database. If a folder of data cannot be read, it assumes so. kvsh creates lock files
 // only after the manifest, so any file in locks/ counts as the user's.
 func TargetHasUserFiles(dir *vfs.Dir) bool {
+	// Without a free descriptor, even a missing folder cannot be read. Stat needs no descriptor.
+	if _, err := dir.Stat("."); errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+
 	files, err := UserFiles(dir)
 	locks, _ := dir.ReadDir(LocksDir)
 	return err != nil || len(files)+len(locks) > 0
