@@ -59,7 +59,14 @@ func holdsDatabase(dir, path string) bool {
 // rekey --new-key has replaced. A backup job may still name the old key, which may have leaked.
 func withoutReplacedKeys(ctx context.Context, s *session.Session, recipients backups.Recipients) (backups.Recipients, error) {
 	source, err := s.Keys.Source()
-	if err != nil || !slices.ContainsFunc(recipients, source.HasReplaced) {
+	if err != nil {
+		return recipients, nil
+	}
+	replaced, err := source.Replaced()
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(recipients, replaced.Has) {
 		return recipients, nil
 	}
 
@@ -68,7 +75,7 @@ func withoutReplacedKeys(ctx context.Context, s *session.Session, recipients bac
 		return nil, err
 	}
 	s.Note("--encrypt-to names a key that rekey --new-key has replaced, so your current key is used instead")
-	return append(slices.DeleteFunc(recipients, source.HasReplaced), current...), nil
+	return append(slices.DeleteFunc(recipients, replaced.Has), current...), nil
 }
 
 // checkSameKind returns an error if some recipients are post-quantum and others classic. age refuses

@@ -3,9 +3,11 @@ package secret
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"filippo.io/age"
 )
@@ -29,18 +31,33 @@ var errAllReplaced = errors.New("every key in the identity has been replaced; ad
 // replaced. It still decrypts, but Recipient returns errAllReplaced for it.
 type decryptOnly struct{ age.Identity }
 
-// HasReplaced reports whether s.File marks a public key as replaced. It reads only a regular file, never a pipe or a command.
-func (s Source) HasReplaced(recipient age.Recipient) bool {
-	if info, err := os.Stat(s.File); err != nil || !info.Mode().IsRegular() {
-		return false
+// ReplacedKeys is the set of public keys that an identity file marks as replaced.
+type ReplacedKeys map[string]bool
+
+// Has reports whether a public key has been replaced.
+func (r ReplacedKeys) Has(recipient age.Recipient) bool { return r[fmt.Sprint(recipient)] }
+
+// Replaced returns the public keys that s.File marks as replaced. It reads only a regular file,
+// never a pipe or a command. A missing or forbidden file marks none, because a backup job may be
+// meant to have only a public key. Any other failure to read the file is an error.
+func (s Source) Replaced() (ReplacedKeys, error) {
+	var text []byte
+	info, err := os.Stat(s.File)
+	if err == nil && info.Mode().IsRegular() {
+		text, err = os.ReadFile(s.File)
 	}
-	text, err := os.ReadFile(s.File)
-	return err == nil && replacedKeys(string(text))[fmt.Sprint(recipient)]
+
+	// ENOTDIR is the error for an account whose home is /dev/null.
+	isMissing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+	if err != nil && !isMissing && !errors.Is(err, fs.ErrPermission) {
+		return nil, fmt.Errorf("cannot read the identity: %v", err)
+	}
+	return replacedKeys(string(text)), nil
 }
 
 // replacedKeys returns the public keys that the text of an identity file marks as replaced.
-func replacedKeys(text string) map[string]bool {
-	keys := make(map[string]bool)
+func replacedKeys(text string) ReplacedKeys {
+	keys := make(ReplacedKeys)
 	for line := range strings.Lines(text) {
 		if key, ok := strings.CutPrefix(line, replacedPrefix); ok {
 			keys[strings.TrimSpace(key)] = true
@@ -51,7 +68,7 @@ func replacedKeys(text string) map[string]bool {
 
 // demoteReplaced moves the identities whose public keys were replaced behind the others. identities
 // must not be empty.
-func demoteReplaced(identities []age.Identity, isReplaced map[string]bool) []age.Identity {
+func demoteReplaced(identities []age.Identity, isReplaced ReplacedKeys) []age.Identity {
 	var current, replaced []age.Identity
 	for _, identity := range identities {
 		if isReplaced[publicKey(identity)] {

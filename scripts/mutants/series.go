@@ -69,7 +69,12 @@ var seriesMutants = []mutant{
 	},
 	{
 		name: "encrypted: not to a replaced key", promise: "nothing is encrypted to a leaked key", file: "cmd/recovery/snapshot_encryption.go",
-		old: "slices.DeleteFunc(recipients, source.HasReplaced)", new: "recipients",
+		old: "slices.DeleteFunc(recipients, replaced.Has)", new: "recipients",
+		tests: "^TestScripts$/^secret_replaced$",
+	},
+	{
+		name: "encrypted: an unreadable identity hides no replaced key", promise: "nothing is encrypted to a leaked key", file: "format/secret/replaced.go",
+		old: "err != nil && !isMissing &&", new: "false && !isMissing &&",
 		tests: "^TestScripts$/^secret_replaced$",
 	},
 }
