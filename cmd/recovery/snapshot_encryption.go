@@ -40,7 +40,10 @@ func checkMayBePlain(ctx context.Context, s *session.Session, db backups.DB, tar
 	database := backups.Identify(s.Path())
 	database.Source = db.Source() // Identify finds none for a snapshot.
 	database, _ = database.WithLog(ctx, db)
-	last, ok := database.EncryptedBackupIn(dir)
+	last, ok, err := database.EncryptedBackupIn(dir)
+	if err != nil {
+		return err
+	}
 	if !ok {
 		return nil
 	}

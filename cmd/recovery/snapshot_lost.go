@@ -68,7 +68,10 @@ func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, ta
 	}
 
 	// The predecessor is the newest backup from this path that has another database ID.
-	predecessor, ok := database.LostPredecessorIn(dir)
+	predecessor, ok, err := database.LostPredecessorIn(dir)
+	if err != nil {
+		return fmt.Errorf("nothing was saved: %w", err)
+	}
 	wasEmptyToo := predecessor.Keys == 0 && predecessor.Rev <= database.Rev
 	if !ok || wasEmptyToo {
 		return nil

@@ -68,6 +68,16 @@ var seriesMutants = []mutant{
 		tests: "^TestScripts$/^snapshot_stays_encrypted$",
 	},
 	{
+		name: "encrypted: an unreadable snapshot counts", promise: "an encrypted series stays encrypted", file: "cmd/internal/backups/database.go",
+		old: "d.mayOwnByName(b) && b.IsEncryptedByName()", new: "false",
+		tests: "^TestScripts$/^snapshot_unreadable$",
+	},
+	{
+		name: "stand-in: a read error fails the job", promise: "a lost database does not go unnoticed", file: "cmd/internal/backups/unreadable.go",
+		old: "if i < 0 {", new: "if true {",
+		tests: "^TestScripts$/^snapshot_unreadable$",
+	},
+	{
 		name: "encrypted: not to a replaced key", promise: "nothing is encrypted to a leaked key", file: "cmd/recovery/snapshot_encryption.go",
 		old: "slices.DeleteFunc(recipients, replaced.Has)", new: "recipients",
 		tests: "^TestScripts$/^secret_replaced$",

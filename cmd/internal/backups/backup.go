@@ -188,22 +188,27 @@ func (b *Backup) verifyEncrypted(ctx context.Context, keys *Keys) error {
 }
 
 // MayBeNewerThan reports whether b, whose metadata cannot be read, may have been saved after other.
-// It goes by the time in the name of b, or else by the modification time, which copying a file only
-// moves forward. The result is false for an encrypted duplicate; see hasPlainOriginal.
+// The result is false for an encrypted duplicate; see hasPlainOriginal.
 func (b *Backup) MayBeNewerThan(other Backup) bool {
 	if b.hasPlainOriginal() {
 		return false
 	}
-	_, saved := parseSavedName(b.Path)
-	if saved.IsZero() {
-		file, err := os.Stat(b.Path)
-		if err != nil {
-			return true
-		}
-		saved = file.ModTime()
-	}
+	saved, ok := b.apparentTime()
 	// The time in a name has only whole seconds.
-	return !saved.Before(other.Created.Truncate(time.Second))
+	return !ok || !saved.Before(other.Created.Truncate(time.Second))
+}
+
+// apparentTime estimates when b was saved, without reading it. It goes by the time in the name, or
+// else by the modification time, which copying a file only moves forward.
+func (b *Backup) apparentTime() (saved time.Time, ok bool) {
+	if _, saved := parseSavedName(b.Path); !saved.IsZero() {
+		return saved, true
+	}
+	file, err := os.Stat(b.Path)
+	if err != nil {
+		return time.Time{}, false
+	}
+	return file.ModTime(), true
 }
 
 // isDamaged reports whether the file could be read, but is not an intact snapshot.
