@@ -119,8 +119,8 @@ func closedParentError(user owner, target string) error {
 }
 
 // buildDirectoryFor returns the entry of parent in which a restore builds the database called name:
-// name itself for a new database, and NAME.new for a replacement. ok is false if name is a link or
-// a file, for which root prepares nothing.
+// name itself for a new database, and NAME.kvsh-new for a replacement. ok is false if name is a
+// link or a file, for which root prepares nothing.
 func buildDirectoryFor(parent *os.Root, name string) (_ string, ok bool) {
 	info, err := parent.Lstat(name)
 	switch {

@@ -211,8 +211,8 @@ func (r *receiver) notesToRepeat(ctx context.Context) (missing []forgetNote, err
 // forgetInOldCopies repeats the forgets in each old copy that has not been through them. It goes on
 // after a failure, and returns the first one.
 func (r *receiver) forgetInOldCopies(ctx context.Context) (firstErr error) {
-	// List the copies again after each, because a forget turns a NAME.new that a crash has left
-	// into another old copy.
+	// List the copies again after each, because a forget turns a NAME.kvsh-new that a crash has
+	// left into another old copy.
 	isDone := make(map[string]bool)
 	for {
 		paths, err := OldCopies(r.path, r.opts)
