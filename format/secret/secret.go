@@ -10,10 +10,12 @@ package secret
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"filippo.io/age"
 )
@@ -116,6 +118,22 @@ func Holds(value, plain []byte, identities []age.Identity) bool {
 
 // IsSameText reports whether the plain text of a secret stands for a stored value. A final newline
 // does not count, because echo adds one.
-func IsSameText(plain, stored []byte) bool {
-	return bytes.Equal(bytes.TrimSuffix(plain, []byte("\n")), bytes.TrimSuffix(stored, []byte("\n")))
+func IsSameText(plain, stored []byte) bool { return SumsOfText(plain).Has(SumOf(stored)) }
+
+// A Sum stands for a value, which may be large or confidential.
+type Sum [sha256.Size]byte
+
+// SumOf returns the Sum of a value.
+func SumOf(value []byte) Sum { return sha256.Sum256(value) }
+
+// TextSums are the sums of the two values that are the same text: without and with a final newline.
+type TextSums [2]Sum
+
+// SumsOfText returns the TextSums of the plain text of a secret.
+func SumsOfText(plain []byte) TextSums {
+	text := bytes.TrimSuffix(plain, []byte("\n"))
+	return TextSums{SumOf(text), SumOf(append(slices.Clip(text), '\n'))}
 }
+
+// Has reports whether sum belongs to a value with the text.
+func (t TextSums) Has(sum Sum) bool { return sum == t[0] || sum == t[1] }

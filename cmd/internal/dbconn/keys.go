@@ -8,11 +8,23 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/disk/table"
 	"kvsh/engine/remote/prefetch"
+	"kvsh/format/secret"
 )
 
 // A QueuedKey is a key together with its column family, typically one that the open transaction
 // sets or deletes.
 type QueuedKey struct{ Family, Key string }
+
+// A Secret describes a write of an encrypted value, whose plain text package erasure looks for.
+type Secret struct {
+	QueuedKey
+	Sum   secret.Sum // of the ciphertext
+	Text  secret.TextSums
+	IsNew bool // the key did not have this secret already
+
+	// Ciphertext is set in place of Text for a copied secret, which is decrypted only on demand.
+	Ciphertext []byte
+}
 
 // A keySet is a set of keys that takes little memory, because a transaction may have millions.
 type keySet struct{ keys table.WriteBuffer }

@@ -69,9 +69,9 @@ func (e *Encrypter) passGroup(ctx context.Context, group []engine.Write, yield f
 	return true
 }
 
-// storedValues maps the key of each write to its stored value, or to nil if Encrypt has no use for
-// that, because it is no secret and too long to be the plain text of the write. After an error,
-// the remaining keys are left out, and Encrypt reads them one by one.
+// storedValues maps the key of each write to its stored value, or to nil if the key is missing. It
+// empties a plain value, whose content Encrypt does not need. After an error, the remaining keys
+// are left out, and Encrypt reads them one by one.
 func storedValues(ctx context.Context, server remote.Store, writes []engine.Write) map[dbconn.QueuedKey][]byte {
 	keys := make([]dbconn.QueuedKey, len(writes))
 	for i, w := range writes {
@@ -79,13 +79,13 @@ func storedValues(ctx context.Context, server remote.Store, writes []engine.Writ
 	}
 	stored := make(map[dbconn.QueuedKey][]byte, len(keys))
 	_ = server.ViewLazily(ctx, func(tx engine.Tx) error {
-		for i, k := range dbconn.Prefetched(keys, tx) {
+		for _, k := range dbconn.Prefetched(keys, tx) {
 			entry, err := tx.In(k.Family).Get(k.Key)
 			if err != nil && !errors.Is(err, engine.ErrNotFound) {
 				return err
 			}
-			if !secret.Is(entry.Value) && len(entry.Value) > len(writes[i].Value)+len("\n") {
-				entry.Value = nil
+			if err == nil && !secret.Is(entry.Value) {
+				entry.Value = []byte{}
 			}
 			stored[k] = entry.Value
 		}

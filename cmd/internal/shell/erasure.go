@@ -34,22 +34,28 @@ func withDeferredErasure(ctx context.Context, s *session.Session, run func() err
 	return erasureErr
 }
 
-// flushErasure calls erasure.Flush for the database of the session, between two lines.
+// flushErasure does the deferred erasure in the database of the session, between two lines. It also
+// finishes the erasure of a killed process, since this script may be the rest of its script.
 func flushErasure(ctx context.Context, s *session.Session) error {
-	if len(s.Unerased) == 0 {
-		return nil
+	if s.DB.InTx() {
+		return nil // The transaction was begun after the last flush, or spans the script.
 	}
+
+	// The commands in a hint must not name the database of the last line.
+	lineDB := s.LineDB
 	s.LineDB = ""
-	return erasure.Flush(ctx, s)
+	if err := erasure.Flush(ctx, s); err != nil {
+		return err
+	}
+	erasure.FinishInterrupted(ctx, s)
+	s.LineDB = lineDB
+	return nil
 }
 
 // eraseBeforeLine does the deferred erasure, unless line is a simple read or write, or stores more
 // secrets.
 func eraseBeforeLine(ctx context.Context, s *session.Session, line []string) error {
-	if len(s.Unerased) == 0 || len(line) == 0 {
-		return nil
-	}
-	if cmdline.GroupRoleOf(line) != cmdline.RunsAlone || slices.Contains(line, "--secret") {
+	if len(line) == 0 || cmdline.GroupRoleOf(line) != cmdline.RunsAlone || slices.Contains(line, "--secret") {
 		return nil
 	}
 	return flushErasure(ctx, s)
@@ -60,10 +66,11 @@ const maxErasureDelay = time.Minute
 
 // eraseBeforeRead does the deferred erasure if a read of the script would wait.
 func eraseBeforeRead(ctx context.Context, s *session.Session, script io.Reader) error {
-	if len(s.Unerased) == 0 {
+	backlog := s.ErasureBacklog()
+	if len(backlog.Secrets) == 0 {
 		return nil
 	}
-	if terminal.IsDrained(script) || time.Since(s.Unerased[0].Found) > maxErasureDelay {
+	if terminal.IsDrained(script) || time.Since(backlog.Since) > maxErasureDelay {
 		return flushErasure(ctx, s)
 	}
 	return nil

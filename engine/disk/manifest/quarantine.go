@@ -80,6 +80,30 @@ func QuarantineFile(dir *vfs.Dir, file, reason string, now time.Time) error {
 	return logRemoval(dir, name, file, 0, info.Size(), reason, now)
 }
 
+// CopyQuarantined durably copies some files of QuarantineDir to another database, together with the
+// RepairLog that describes them.
+func CopyQuarantined(from, to *vfs.Dir, files []string) error {
+	if len(files) == 0 {
+		return nil
+	}
+	if err := MakeFolders(to, QuarantineDir); err != nil {
+		return err
+	}
+	for _, file := range append(slices.Clip(files), RepairLog) {
+		content, err := vfs.ReadFrom(from, file, 0)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // The user has deleted it.
+		}
+		if err != nil {
+			return err
+		}
+		if err := vfs.Replace(to, file, content); err != nil {
+			return err
+		}
+	}
+	return errors.Join(to.SyncDir(QuarantineDir), to.SyncDir("."))
+}
+
 // LogDiscarded is like Quarantine for bytes that are not worth keeping. It writes only the line.
 func LogDiscarded(dir *vfs.Dir, file string, offset int64, data []byte, reason string, now time.Time) error {
 	return logRemoval(dir, "discarded", file, offset, int64(len(data)), reason, now)

@@ -105,11 +105,20 @@ func (s *Streams) ScreenHeight() int {
 	return 40
 }
 
-// HistoryFile returns the path of the shell's command history, or "" if the user has no state directory.
-func (s *Streams) HistoryFile() string {
+// StateDir returns kvsh's folder in the user's state directory, or "" if the user has none.
+func (s *Streams) StateDir() string {
 	dir := s.UserDir("XDG_STATE_HOME", ".local", "state")
 	if dir == "" {
 		return ""
 	}
-	return ospath.Join(dir, "kvsh", "history")
+	return ospath.Join(dir, "kvsh")
+}
+
+// HistoryFile returns the path of the shell's command history, or "" if the user has no state directory.
+func (s *Streams) HistoryFile() string {
+	dir := s.StateDir()
+	if dir == "" {
+		return ""
+	}
+	return ospath.Join(dir, "history")
 }

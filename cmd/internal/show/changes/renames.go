@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/format/secret"
 )
 
 // The log does not record renames. As in Git, they are inferred from the content: one commit
@@ -34,14 +34,8 @@ type RenameSearch struct {
 type Version struct {
 	Key string
 	Rev engine.Rev
-	Sum ValueSum
+	Sum secret.Sum
 }
-
-// A ValueSum stands for a value, which may be large or a secret.
-type ValueSum [sha256.Size]byte
-
-// SumOf returns the ValueSum of a value.
-func SumOf(value []byte) ValueSum { return sha256.Sum256(value) }
 
 // Moved returns the versions under other names from which renames have made the given ones. It
 // follows a value back through any number of renames. Writes of the same value that directly
@@ -82,7 +76,7 @@ func (r *RenameSearch) withRepeats(v Version, earliest engine.Rev) ([]Version, e
 	all := []Version{v}
 	for v.Rev > earliest {
 		previous, err := r.Past.VersionAt(r.Family, v.Key, v.Rev-1)
-		if err != nil || previous.Deleted || SumOf(previous.Value) != v.Sum {
+		if err != nil || previous.Deleted || secret.SumOf(previous.Value) != v.Sum {
 			return all, err
 		}
 		v.Rev = previous.Rev
@@ -124,7 +118,7 @@ func (r *RenameSearch) sourcesIn(commit engine.Commit, targets []Version) ([]Ver
 	if len(targets) == 0 {
 		return nil, nil
 	}
-	targetsBySum := make(map[ValueSum][]string)
+	targetsBySum := make(map[secret.Sum][]string)
 	for _, target := range targets {
 		targetsBySum[target.Sum] = append(targetsBySum[target.Sum], target.Key)
 	}
@@ -145,7 +139,7 @@ func (r *RenameSearch) sourcesIn(commit engine.Commit, targets []Version) ([]Ver
 			continue
 		}
 
-		sum := SumOf(old.Value)
+		sum := secret.SumOf(old.Value)
 		for _, target := range targetsBySum[sum] {
 			bestSoFar, hasBest := best[target]
 			if !hasBest || compareLikeness(w.Key, bestSoFar.Key, target) <= 0 {
