@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -100,8 +101,8 @@ func (i *Info) read(dir *vfs.Dir) error {
 	return nil
 }
 
-// ID returns the copy ID: the number that tells this copy of the database from others. A restored
-// snapshot has another one. If the database does not exist yet, ID creates it.
+// ID returns the number that tells this copy of the database from others. A restored snapshot has
+// another one, whereas Forget keeps it. If the database does not exist yet, ID creates it.
 func (db *DB) ID(ctx context.Context) (uint64, error) {
 	db = db.active()
 	done, err := db.beginCall(ctx)
@@ -112,5 +113,5 @@ func (db *DB) ID(ctx context.Context) (uint64, error) {
 	if err := db.create(ctx); err != nil {
 		return 0, err
 	}
-	return db.identity.Copy, nil
+	return cmp.Or(db.syncID, db.identity.Copy), nil
 }

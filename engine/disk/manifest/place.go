@@ -102,10 +102,31 @@ func placeOf(dir *vfs.Dir) Place {
 	return place
 }
 
-// Replace prepares m, the manifest of the new database in fresh, to take over from the database in
+// Succeed prepares m, the manifest of the new database in fresh, to take over from the database in
 // dir, whose manifest is old. It gives m a successor identity and lets it inherit the old Place, so
 // that its backups continue the old series. It writes no file.
-func (m *Manifest) Replace(fresh *vfs.Dir, old *Manifest, dir *vfs.Dir, now time.Time) {
+func (m *Manifest) Succeed(fresh *vfs.Dir, old *Manifest, dir *vfs.Dir, now time.Time) {
 	m.Ident = old.Ident.Successor(now)
 	m.Set(settingPlace, placeOf(fresh).String()+" "+old.PlaceOf(dir).String())
+}
+
+// Replace is Succeed for a database that has all the commits of the old one, apart from erased
+// values. It keeps the SyncID.
+func (m *Manifest) Replace(fresh *vfs.Dir, old *Manifest, dir *vfs.Dir, now time.Time) {
+	m.Succeed(fresh, old, dir, now)
+	m.Set(settingSyncID, fmt.Sprintf("%x %x", m.Ident.Copy, old.SyncID()))
+}
+
+// settingSyncID is a hidden setting. It has the copy ID for which it is valid, and the SyncID.
+const settingSyncID = "sync.id"
+
+// SyncID returns the copy ID that the database had before any erasure. A restore or a repair
+// changes it, which makes the next sync examine every key. An erasure gives no reason for that.
+func (m *Manifest) SyncID() uint64 {
+	var validFor, id uint64
+	_, err := fmt.Sscanf(m.Setting(settingSyncID, ""), "%x %x", &validFor, &id)
+	if err != nil || validFor != m.Ident.Copy {
+		return m.Ident.Copy
+	}
+	return id
 }
