@@ -37,6 +37,9 @@ type Filter func(*log.Record, *log.Operation) bool
 // it can read a database that cannot be opened. A transaction and its slices are valid only during
 // the call.
 //
+// If another database takes the place of dir meanwhile, Backward returns engine.ErrReplaced, and f
+// has seen nothing of that database.
+//
 // If mayWant is not nil, Backward verifies but does not copy or report most transactions without a
 // wanted write. It always reports damage, imports, empty transactions and the oldest transaction of
 // each segment, so f must still test what it gets.
@@ -59,6 +62,9 @@ func Backward(ctx context.Context, dir *vfs.Dir, from, to engine.Rev, mayWant Fi
 	defer searches.running.Stop()
 
 	for search := searches.next(ctx); search != nil; search = searches.next(ctx) {
+		if err := reporter.checkNotReplaced(); err != nil {
+			return err
+		}
 		err := cmp.Or(ctx.Err(), search.err)
 		if search.segment.Folder == log.HistoryDir && errors.Is(err, fs.ErrNotExist) {
 			break // another process has removed old history, so there are no older segments
@@ -339,6 +345,16 @@ func (m *missingReporter) record(r *Transaction, skipped engine.Rev) error {
 	}
 	m.next = r.Rev - 1
 	return m.yield(r)
+}
+
+// checkNotReplaced returns engine.ErrReplaced if MANIFEST belongs to another copy of the database
+// than at the start. A segment that has been read before a successful check is from the first copy.
+func (m *missingReporter) checkNotReplaced() error {
+	man, err := manifest.Read(m.dir)
+	if err == nil && m.man != nil && !man.Ident.Is(&m.man.Ident) {
+		return engine.ErrReplaced
+	}
+	return nil
 }
 
 // end reports the revisions that are missing before the oldest record.
