@@ -29,7 +29,7 @@ func runAfterOpen(t *testing.T, line string, meanwhile func()) (errs string, err
 	meanwhile()
 
 	words := strings.Fields(line)
-	err = shell.Execute(t.Context(), s, cmd.NewRoot(s, words), words)
+	err = s.RunCommand(t.Context(), func() error { return shell.Execute(t.Context(), s, cmd.NewRoot(s, words), words) })
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine/vfs"
 	"kvsh/format/files"
 )
@@ -13,7 +14,7 @@ import (
 // surveysInBackground starts the survey of a large file beside its import, which saves a third of
 // the time. It returns false unless the import can start over if the survey contradicts it.
 func (l *fileLoader) surveysInBackground(ctx context.Context, file *os.File) bool {
-	canStartOver := canReadTwice(l.name) && l.o.Batch == 0 && !l.s.DB.InTx()
+	canStartOver := terminal.CanReadAgain(l.name) && l.o.Batch == 0 && !l.s.DB.InTx()
 	if !canStartOver || l.o.surveysFirst {
 		return false
 	}

@@ -122,23 +122,14 @@ func (p *bulkPlan) confirm(ctx context.Context, s *session.Session, preview *ses
 	return s.Confirm(question)
 }
 
-// checkStore returns engine.ErrReplaced if the database has been replaced since the user was asked.
-// Call it inside DB.View or DB.Update, which reopen a database that was replaced.
+// checkStore returns engine.ErrReplaced if the database has been replaced since the user was asked,
+// so that the command starts over and asks again. Call it inside DB.View or DB.Update, which reopen
+// a database that was replaced.
 func (p *bulkPlan) checkStore(s *session.Session) error {
 	if p.isPinned && s.DB.Reader() != p.pinnedStore {
 		return engine.ErrReplaced
 	}
 	return nil
-}
-
-// reopenIfReplaced reports whether step 3 has failed with err because the user has confirmed a
-// change to another database's keys. The command must then start over.
-func (p *bulkPlan) reopenIfReplaced(s *session.Session, err error) bool {
-	if !p.isPinned || !s.DB.RefreshIfReplaced(err) {
-		return false
-	}
-	s.Alert("the database was replaced after the confirmation prompt")
-	return true
 }
 
 // noteSpared tells the user how many keys were spared, if any. done is "deleted" or "edited".

@@ -61,9 +61,6 @@ func editSelected(ctx context.Context, s *session.Session, sel *query.Selector, 
 	}
 
 	result, w, err := e.execute(ctx)
-	if e.reopenIfReplaced(s, err) {
-		return editSelected(ctx, s, sel, changes)
-	}
 	if err != nil {
 		return exit.WithHintToSplit(err, "edit the keys in parts, with --from and --to")
 	}
@@ -123,6 +120,7 @@ func (e *bulkEdit) countSelected(ctx context.Context, selected engine.Tx) (int64
 
 func (e *bulkEdit) showDryRun(ctx context.Context) error {
 	s := e.s
+	s.DB.KeepToHistory(ctx)
 	write, end := changes.DryRunRows(s)
 	hasChanges := false
 	err := s.DB.View(ctx, func(tx engine.Tx) error {

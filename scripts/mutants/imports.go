@@ -104,7 +104,7 @@ var importMutants = []mutant{
 	},
 	{
 		name: "import: a batch is repeated after a forget", promise: "a live import loses no record", file: "cmd/internal/dbconn/replaced.go",
-		old: `if !c.mayRepeat(err) {`, new: `if !c.mayRepeat(err) || true {`,
+		old: `if !c.MayRepeat(err) {`, new: `if !c.MayRepeat(err) || true {`,
 		tests: "^TestLoadRepeatableSurvivesAForget$",
 	},
 	{

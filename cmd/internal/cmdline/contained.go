@@ -1,9 +1,10 @@
 package cmdline
 
 import (
-	"os"
 	"slices"
 	"strings"
+
+	"kvsh/cmd/internal/process/terminal"
 
 	"github.com/spf13/cobra"
 )
@@ -33,7 +34,7 @@ func IsSelfContained(words []string, allCommands func() *cobra.Command) (contain
 	// A file operand must be a regular file. If the line omits it, the command reads stdin.
 	for i, operand := range spec.Operands {
 		isMissing := i >= len(operands)
-		if operand.Kind == Path && (isMissing || !CanReadAgain(operands[i])) {
+		if operand.Kind == Path && (isMissing || !terminal.CanReadAgain(operands[i])) {
 			return false, false
 		}
 	}
@@ -57,21 +58,10 @@ func (l *Line) hasExternalFlag(words []string) bool {
 		names, _, _ := strings.Cut(word, "=")
 		for _, f := range flagsInWord(l.Command, names) {
 			declared := spec.Flag(f)
-			if declared.External || (declared.Kind == Path && !CanReadAgain(l.Values[declared.Name])) {
+			if declared.External || (declared.Kind == Path && !terminal.CanReadAgain(l.Values[declared.Name])) {
 				return true
 			}
 		}
 	}
 	return false
-}
-
-// CanReadAgain reports whether path is a regular file that is read from the start each time it is
-// opened. The names of open descriptors, such as /dev/stdin, do not qualify, because on macOS they
-// continue at the descriptor's offset.
-func CanReadAgain(path string) bool {
-	if path == "-" || path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") {
-		return false
-	}
-	info, err := os.Stat(path)
-	return err == nil && info.Mode().IsRegular()
 }

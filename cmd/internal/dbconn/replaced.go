@@ -6,8 +6,10 @@ import (
 	"io/fs"
 	"time"
 
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"
+	"kvsh/engine/local"
 	"kvsh/engine/remote"
 )
 
@@ -22,18 +24,19 @@ func (c *Conn) isReplaced() bool {
 }
 
 // Refresh makes the next Open reopen the database if it has been replaced. It does nothing in a
-// group of writes (see WithGroup), which made that check when it took the write lock.
+// group of writes (see WithGroup), which made that check when it took the write lock, or after
+// KeepToHistory.
 func (c *Conn) Refresh() {
-	if c.group == nil && c.isReplaced() {
+	if c.group == nil && c.endStandIn == nil && c.isReplaced() {
 		// The zero key matches no key that a command can ask for.
 		c.openedAs = OpenKey{}
 	}
 }
 
 // RefreshIfReplaced reports whether err means that the database was replaced. If so, it calls Refresh, so that the
-// caller can open the store again and continue.
+// caller can open the store again and continue. It reports false if the command HasLostHistory.
 func (c *Conn) RefreshIfReplaced(err error) bool {
-	if !errors.Is(err, engine.ErrReplaced) {
+	if !errors.Is(err, engine.ErrReplaced) || c.HasLostHistory() {
 		return false
 	}
 	c.Refresh()
@@ -53,6 +56,45 @@ func (c *Conn) OpenCurrent(ctx context.Context) (Reader, error) {
 		return nil, err
 	}
 	return c.Open(ToRead)
+}
+
+// KeepToHistory binds the running command to the history of its database, until ReleaseHistory. Its
+// reads and writes then outlast an erasure, even through a Reader that it already has; see
+// local.KeepToHistory. If a database with another history takes the place, as after a restore,
+// they return engine.ErrReplaced.
+//
+// It is for a command that cannot start over: it prints while it reads, or its meaning depends on
+// revisions. It does nothing in a transaction or a group, or if the database is not a directory.
+func (c *Conn) KeepToHistory(ctx context.Context) {
+	if c.endStandIn != nil || c.tx != nil || c.group != nil || !dbpath.IsDatabase(c.path()) {
+		return
+	}
+	for {
+		// The command reports any error when it meets it again.
+		store, _ := c.Open(ToRead)
+		db, isLocal := store.(*local.DB)
+		if !isLocal {
+			return
+		}
+		_, err := engine.NewestRev(ctx, db)
+		if err == nil {
+			c.store, c.endStandIn = local.KeepToHistory(db)
+		}
+		if !c.RefreshIfReplaced(err) {
+			return
+		}
+	}
+}
+
+// HasLostHistory reports whether KeepToHistory is in effect, and something other than an erasure
+// has replaced the database.
+func (c *Conn) HasLostHistory() bool { return c.endStandIn != nil && c.isReplaced() }
+
+// ReleaseHistory undoes KeepToHistory, if that is in effect.
+func (c *Conn) ReleaseHistory() {
+	if c.endStandIn != nil {
+		c.store, c.endStandIn = c.endStandIn(), nil
+	}
 }
 
 // HasLost reports whether url is the last database on a server that was found to have lost data.
@@ -116,7 +158,7 @@ func (c *Conn) LoadRepeatable(ctx context.Context, writes Writes, o LoadOptions)
 	for retries := 0; ; retries++ {
 		counts, w, err := c.Load(ctx, writes, o)
 
-		if !c.mayRepeat(err) {
+		if !c.MayRepeat(err) {
 			return counts, w, err
 		}
 		c.Refresh()
@@ -130,15 +172,22 @@ func (c *Conn) LoadRepeatable(ctx context.Context, writes Writes, o LoadOptions)
 // uses was replaced. job must open its databases itself, and must wrap its error in a FinalError
 // once it has done something that a second run would do twice.
 //
-// The job fails if the database of the Conn was removed or its server has lost data, and inside a
-// transaction or a group, which cannot move to another store.
+// The job fails if the database of the Conn was removed, if its server has lost data, or if the
+// command HasLostHistory. It also fails inside a transaction or a group, which cannot move to
+// another store.
+//
+// Session.RunCommand does this for every command that has had no effect. So a command needs it only
+// to resume a job that has already committed, or started a program.
 func (c *Conn) StartOverIfReplaced(ctx context.Context, job func() error) error {
+	wasInTx := c.tx != nil // A commit ends its transaction, also if it fails.
 	for retries := 0; ; retries++ {
 		err := job()
-		if !c.mayRepeat(err) || c.tx != nil || c.group != nil {
+		isBoundToStore := wasInTx || c.tx != nil || c.group != nil
+		if isBoundToStore || !c.MayRepeat(err) {
 			return err
 		}
-		if _, isServer := c.store.(remote.Store); isServer && c.isReplaced() {
+		_, isServer := c.store.(remote.Store)
+		if (isServer && c.isReplaced()) || c.HasLostHistory() {
 			return err
 		}
 		if err := backOff(ctx, retries); err != nil {
@@ -174,8 +223,8 @@ type FinalError struct{ Err error }
 func (e FinalError) Error() string { return e.Err.Error() }
 func (e FinalError) Unwrap() error { return e.Err }
 
-// mayRepeat reports whether err is only due to a replacement, so that another attempt is safe.
-func (c *Conn) mayRepeat(err error) bool {
+// MayRepeat reports whether err is only due to a replacement, so that another attempt is safe.
+func (c *Conn) MayRepeat(err error) bool {
 	if err == nil || errors.Is(err, engine.ErrUnknownOutcome) || errors.As(err, new(FinalError)) {
 		return false
 	}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
 	"kvsh/format/words"
 )
@@ -97,7 +98,7 @@ type containmentCheck struct {
 // script reports whether all lines of a script are self-contained, apart from programs. depth is
 // the nesting of .read. It returns false for a script that cannot be read.
 func (c *containmentCheck) script(sc session.Script, depth int) bool {
-	if depth > maxReadDepth || (sc.File && !cmdline.CanReadAgain(sc.Name)) {
+	if depth > maxReadDepth || (sc.File && !terminal.CanReadAgain(sc.Name)) {
 		return false
 	}
 	name, in, err := openScript(c.s.Running, c.s, sc)

@@ -36,7 +36,7 @@ type Filter struct {
 func (t *Terminal) Through(ctx context.Context, f Filter, run func() error) error {
 	p := t.newPager(ctx, f)
 	t.pager = p
-	t.Data.Reset(p)
+	t.sendDataTo(p)
 
 	err := run()
 	// The notes that were held back while the pager ran may describe only a part of the result.
@@ -51,7 +51,7 @@ func (t *Terminal) Through(ctx context.Context, f Filter, run func() error) erro
 		err = exit.Outcome(err, p.start(forRows))
 	}
 
-	t.Data.Reset(t.dataOut())
+	t.sendDataTo(t.dataOut())
 	t.pager = nil
 	return p.end(err)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"kvsh/cmd/internal/process/proc"
@@ -83,6 +84,17 @@ func (t *Terminal) OpenInput(ctx context.Context, name string) (io.ReadCloser, e
 func IsNamedPipe(name string) bool {
 	info, err := os.Stat(name)
 	return err == nil && info.Mode()&os.ModeNamedPipe != 0
+}
+
+// CanReadAgain reports whether path is a regular file that is read from the start each time it is
+// opened. The names of open descriptors, such as /dev/stdin, do not qualify, because on macOS they
+// continue at the descriptor's offset.
+func CanReadAgain(path string) bool {
+	if path == "-" || path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") {
+		return false
+	}
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // openFile is os.OpenFile, except that the wait for the other end of a named pipe ends when ctx

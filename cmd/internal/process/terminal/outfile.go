@@ -46,9 +46,9 @@ func (t *Terminal) ToFile(
 		defer stop()
 	}
 
-	t.Data.Reset(out)
+	t.sendDataTo(out)
 	err = exit.Outcome(run(), t.Data.Flush())
-	t.Data.Reset(t.dataOut())
+	t.sendDataTo(t.dataOut())
 
 	if completed(err) {
 		err = exit.Outcome(err, out.finish())

@@ -17,6 +17,26 @@ func (t *Terminal) dataOut() io.Writer {
 	return t.Out
 }
 
+// A sink passes on the results that leave the buffer Data, and counts their bytes.
+type sink struct {
+	dest io.Writer
+	sent int64
+}
+
+func (s *sink) Write(b []byte) (int, error) {
+	s.sent += int64(len(b))
+	return s.dest.Write(b)
+}
+
+// sendDataTo empties Data, clears its error, and directs it to dest.
+func (t *Terminal) sendDataTo(dest io.Writer) {
+	t.sink.dest = dest
+	t.Data.Reset(&t.sink)
+}
+
+// DataWritten returns the number of bytes that have been written to Data.
+func (t *Terminal) DataWritten() int64 { return t.sink.sent + int64(t.Data.Buffered()) }
+
 // FlushOutput shows all pending output and frees the keyboard: if the user's pager is running,
 // FlushOutput waits until the user has left it. The rest of the command's output is not paged.
 //
@@ -30,7 +50,7 @@ func (t *Terminal) FlushOutput() error {
 
 	err = t.pager.end(err)
 	t.pager.route = toTerminal
-	t.Data.Reset(t.pager) // clears the error of a pager that was left early
+	t.sendDataTo(t.pager) // clears the error of a pager that was left early
 	return err
 }
 
