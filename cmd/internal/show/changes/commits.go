@@ -10,6 +10,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/disk/view"
+	"kvsh/engine/local"
 	"kvsh/engine/remote"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
@@ -81,13 +82,7 @@ func eachRecord(ctx context.Context, s *session.Session, from, to engine.Rev, ma
 
 	server, ok := s.DB.Reader().(remote.Store)
 	if !ok {
-		fsys, path, err := logFiles(ctx, s)
-		if err != nil {
-			return err
-		}
-		return view.Backward(ctx, vfs.At(fsys, path), from, to, mayWant, func(t *view.Transaction) error {
-			return f(record{Transaction: t})
-		})
+		return eachLocalRecord(ctx, s, from, to, mayWant, f)
 	}
 
 	for c, err := range server.Log(ctx, from, to) {
@@ -103,6 +98,40 @@ func eachRecord(ctx context.Context, s *session.Session, from, to engine.Rev, ma
 		}
 	}
 	return nil
+}
+
+// eachLocalRecord is eachRecord for a local log. If an erasure replaces the files meanwhile, and
+// the command keeps to its history (see dbconn.Conn.KeepToHistory), it resumes below the last
+// transaction that f has been given.
+func eachLocalRecord(ctx context.Context, s *session.Session, from, to engine.Rev, mayWant view.Filter, f func(record) error) error {
+	fsys, path, err := logFiles(ctx, s)
+	if err != nil {
+		return err
+	}
+	store, isOpen := s.DB.Reader().(*local.DB)
+
+	for {
+		var handlerErr error
+		hasBegun := false
+		err := view.Backward(ctx, vfs.At(fsys, path), from, to, mayWant, func(t *view.Transaction) error {
+			// Backward reads whichever database is at the path, which may have another history.
+			if !hasBegun && isOpen && store.Replaced() {
+				return engine.ErrReplaced
+			}
+			hasBegun, to = true, t.Rev-1
+			handlerErr = f(record{Transaction: t})
+			return handlerErr
+		})
+
+		// If f has failed, it may have printed a part of its transaction.
+		mayResume := errors.Is(err, engine.ErrReplaced) && handlerErr == nil && isOpen && !store.Replaced()
+		if !mayResume {
+			return err
+		}
+		if hasBegun && to < max(from, 1) {
+			return nil
+		}
+	}
 }
 
 // logFiles returns the file system and the directory that hold a local log. It opens the database

@@ -53,7 +53,11 @@ func follow(
 
 	// seen is the last commit that f was given, and after is the last one that f has finished. A
 	// replacement must have the former, and the follower resumes after the latter.
-	seen, stamp := after, stampOf(ctx, store, after)
+	seen := after
+	stamp, err := stampOf(ctx, store, after)
+	if errors.Is(err, engine.ErrReplaced) {
+		return err
+	}
 	watch := func() error {
 		for change, err := range commitsAfter(ctx, store, after, o) {
 			if err == nil {
@@ -75,12 +79,20 @@ func follow(
 			return nil
 		}
 
-		if s.DB.RefreshIfReplaced(err) {
-			db, openErr := s.Files()
-			if openErr != nil || db.Follows(ctx, seen, stamp) != nil {
-				return err
+		if errors.Is(err, engine.ErrReplaced) || s.DB.MayRepeat(err) {
+			s.DB.Refresh()
+			openErr := s.DB.StartOverIfReplaced(ctx, func() error {
+				db, err := s.Files()
+				if err != nil {
+					return err
+				}
+				store = db
+				return db.Follows(ctx, seen, stamp)
+			})
+			if openErr != nil {
+				// Starting over would hide that changes may be missing.
+				return dbconn.FinalError{Err: err}
 			}
-			store = db
 			continue
 		}
 
@@ -114,11 +126,11 @@ func commitsAfter(ctx context.Context, store dbconn.Reader, after engine.Rev, o 
 }
 
 // stampOf returns the stamp of a revision, or 0 if it is not known.
-func stampOf(ctx context.Context, store dbconn.Reader, rev engine.Rev) engine.Stamp {
-	if db, ok := store.(*local.DB); ok {
-		if c, err := db.Commit(ctx, rev); err == nil {
-			return c.Stamp
-		}
+func stampOf(ctx context.Context, store dbconn.Reader, rev engine.Rev) (engine.Stamp, error) {
+	db, ok := store.(*local.DB)
+	if !ok {
+		return 0, nil
 	}
-	return 0
+	c, err := db.Commit(ctx, rev)
+	return c.Stamp, err
 }

@@ -121,8 +121,8 @@ func (w *CommitWriter) skipUnreadableChanges(r record, err error) error {
 	}
 
 	switch {
-	case r.unerased != nil && errors.Is(err, engine.ErrReplaced):
-		// log -f handles this error by continuing in the new database.
+	case errors.Is(err, engine.ErrReplaced):
+		// The changes are not lost, and log -f continues with them in the new database.
 		return err
 	case errors.Is(err, engine.ErrDamaged):
 		w.reportDamage(err)

@@ -79,8 +79,9 @@ func (w *CommitWriter) eachImportedWrite(ctx context.Context, rev engine.Rev, f 
 	// A follower gets the writes of an import from its tables. So follow from rev-1, and stop after
 	// the first commit.
 	o := local.WatchOptions{Keys: w.filter.keys}
-	return follow(ctx, w.s, w.store, rev-1, o, func(_ dbconn.Reader, c *remote.Commit) error {
-		if err := eachOf(c.Writes, f); err != nil {
+	guard := erasureGuard{path: w.s.Path()} // It skips what f has seen before an erasure.
+	return follow(ctx, w.s, w.store, rev-1, o, func(store dbconn.Reader, c *remote.Commit) error {
+		if err := guard.handle(ctx, store, c, func() error { return eachOf(c.Writes, f) }); err != nil {
 			return err
 		}
 		return query.ErrEnough
