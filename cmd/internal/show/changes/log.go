@@ -112,6 +112,7 @@ type CommitWriter struct {
 
 	// These findings are reported after the last transaction.
 	firstDamage   error
+	erased        ErasedVersions
 	similarAuthor string       // an author whose name contains the value of --author
 	oldest        engine.Rev   // the oldest revision read so far, whether selected or not
 	imports       []engine.Rev // the revisions read so far whose changes are only in table files
@@ -299,6 +300,7 @@ func (w *CommitWriter) writeChanges(ctx context.Context, r record, headingMatche
 			return err
 		}
 		selected++
+		isErased := w.isErased(ctx, r, e)
 		if w.writesRows() {
 			return w.rows.Row(w.cells(r, e)...)
 		}
@@ -307,7 +309,11 @@ func (w *CommitWriter) writeChanges(ctx context.Context, r record, headingMatche
 		if selected == 1 {
 			w.writeHeading(r)
 		}
-		if selected <= maxChanges {
+		switch {
+		case selected > maxChanges:
+		case isErased:
+			fmt.Fprintln(w.s.Data, w.opLine(ErasedOp, e))
+		default:
 			fmt.Fprintln(w.s.Data, w.changeText(ctx, r, e))
 		}
 		return ctx.Err()
@@ -323,6 +329,11 @@ func (w *CommitWriter) writeChanges(ctx context.Context, r record, headingMatche
 		fmt.Fprintf(w.s.Data, "  … %d more%s\n", selected-maxChanges, w.showAllHint(r.Rev))
 	}
 	return w.countShown()
+}
+
+// isErased reports whether a change of r is a delete that stands for an erased version.
+func (w *CommitWriter) isErased(ctx context.Context, r record, e *engine.Write) bool {
+	return e.Delete && w.erased.Has(ctx, w.store, e.Family, e.Key, r.Rev)
 }
 
 // maxChangesOf returns how many changes of a transaction people see.
@@ -404,6 +415,7 @@ func (w *CommitWriter) End(err error) error {
 	if w.similarAuthor != "" && w.HasShownNone() {
 		w.s.Note("--author needs the whole name, such as " + w.similarAuthor)
 	}
+	w.erased.Note(w.s)
 	query.WarnOfSecretFields(w.s, w.secrets)
 	isFieldUnchanged := w.request.Field != "" && w.HasShownNone()
 	if err == nil && isFieldUnchanged {

@@ -125,8 +125,10 @@ func WriteHeading(w io.Writer, o *format.Options, c *engine.Commit, extra string
 }
 
 // changeLine returns a change as people see it, without comparing it with the earlier value.
-func (w *CommitWriter) changeLine(e *engine.Write) string {
-	op := OpName(e.Delete)
+func (w *CommitWriter) changeLine(e *engine.Write) string { return w.opLine(OpName(e.Delete), e) }
+
+// opLine is changeLine with another name for the operation.
+func (w *CommitWriter) opLine(op string, e *engine.Write) string {
 	layout := newKeyLines(w.output.Width, "  "+op+" ", e.Family, e.Key)
 	color := terminal.Red
 	if !e.Delete {

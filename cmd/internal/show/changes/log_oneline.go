@@ -90,7 +90,11 @@ func (w *CommitWriter) summarize(ctx context.Context, r record, headingMatches b
 		if !w.filter.selects(e, headingMatches) {
 			return nil
 		}
-		sum.add(e)
+		if w.isErased(ctx, r, e) && w.writesText() {
+			sum.set.add(e) // The line shows no value anyway.
+		} else {
+			sum.add(e)
+		}
 		return ctx.Err()
 	})
 	return sum, err
