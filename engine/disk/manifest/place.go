@@ -110,9 +110,9 @@ func (m *Manifest) Succeed(fresh *vfs.Dir, old *Manifest, dir *vfs.Dir, now time
 	m.Set(settingPlace, placeOf(fresh).String()+" "+old.PlaceOf(dir).String())
 }
 
-// Replace is Succeed for a database that has all the commits of the old one, apart from erased
-// values. It keeps the SyncID.
-func (m *Manifest) Replace(fresh *vfs.Dir, old *Manifest, dir *vfs.Dir, now time.Time) {
+// SucceedAfterErasure is Succeed for a database that has all the commits of the old one, apart from
+// erased values. It keeps the SyncID.
+func (m *Manifest) SucceedAfterErasure(fresh *vfs.Dir, old *Manifest, dir *vfs.Dir, now time.Time) {
 	m.Succeed(fresh, old, dir, now)
 	m.Set(settingSyncID, fmt.Sprintf("%x %x", m.Ident.Copy, old.SyncID()))
 }

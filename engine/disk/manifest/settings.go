@@ -41,7 +41,7 @@ var scopes = [...]struct {
 	// These settings are valid for only one copy. A new copy gets its own values.
 	{"digest", AfterErasure},
 	{settingGapless, AfterErasure},
-	{settingSyncID, 0},
+	{settingSyncID, AfterErasure},
 	{settingInit, InClone | AfterErasure},
 
 	// A backup of a replica can be restored and written to, so it lacks the replica's role.
