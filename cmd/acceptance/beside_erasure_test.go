@@ -242,7 +242,7 @@ func TestOnlyACommandWithoutEffectsStartsOver(t *testing.T) {
 	}
 }
 
-// The second attempt finds the settings and stdin as the first one did, and repeats no notice.
+// The second attempt finds the settings and stdin as the first one did.
 func TestStartOverLeavesNoTrace(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "input")
 	if err := os.WriteFile(name, []byte("input"), 0o600); err != nil {
@@ -266,7 +266,6 @@ func TestStartOverLeavesNoTrace(t *testing.T) {
 		text, err := io.ReadAll(in)
 		s.Settings.Message += "message"
 		seen = append(seen, string(text)+" "+s.Settings.Message)
-		s.Warn("each time")
 		if len(seen) < 3 {
 			rewrite(t, "t.kv")
 			return engine.ErrReplaced
@@ -275,7 +274,7 @@ func TestStartOverLeavesNoTrace(t *testing.T) {
 		return err
 	})
 
-	const wantSeen, wantErrs = "input message,input message,input message", "warning: each time\nwarning: at last\n"
+	const wantSeen, wantErrs = "input message,input message,input message", "warning: at last\n"
 	if got := strings.Join(seen, ","); err != nil || got != wantSeen || errs.String() != wantErrs {
 		t.Errorf("RunCommand() = %v, saw %q and printed %q, want %q and %q", err, got, errs, wantSeen, wantErrs)
 	}
@@ -303,6 +302,7 @@ func TestReplacementAtAQuestion(t *testing.T) {
 
 			// undo asks only about the transaction of another author.
 			s.LookupEnv = func(name string) (string, bool) { return "another", name == "KVSH_AUTHOR" }
+			s.OutTerminal, s.Width = true, func() int { return 80 } // The preview then goes to stdout.
 			s = session.NewSession(s.Streams)
 			defer s.Close()
 			s.Settings.DB = "t.kv"

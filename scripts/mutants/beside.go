@@ -9,7 +9,7 @@ var besideMutants = []mutant{
 	},
 	{
 		name: "beside: a result is final", promise: "nothing is done twice", file: "cmd/internal/session/start_over.go",
-		old: "s.DataWritten() != written", new: "s.DataWritten() < written",
+		old: "s.DataWritten() != run.written", new: "s.DataWritten() < run.written",
 		tests: "^TestOnlyACommandWithoutEffectsStartsOver$",
 	},
 	{
@@ -24,7 +24,7 @@ var besideMutants = []mutant{
 	},
 	{
 		name: "beside: a pipe on stdin is final", promise: "no input is lost", file: "cmd/internal/session/session.go",
-		old: "} else {\n\t\ts.MarkFinal()", new: "} else {",
+		old: "s.run.rewindStdin == nil {", new: "false {",
 		tests: "^TestOnlyACommandWithoutEffectsStartsOver$",
 	},
 	{
@@ -58,9 +58,9 @@ var besideMutants = []mutant{
 		tests: "^TestStartOverLeavesNoTrace$",
 	},
 	{
-		name: "beside: a notice is printed once", promise: "nothing is done twice", file: "cmd/internal/session/start_over.go",
-		old: "return isKnown && latest != r.attempt", new: "return isKnown && latest != r.attempt && false",
-		tests: "^TestStartOverLeavesNoTrace$",
+		name: "beside: a preview is no result", promise: "a job outlasts an erasure", file: "cmd/internal/session/notes.go",
+		old: "= true, s.DataWritten()", new: "= true, s.run.written",
+		tests: "^TestReplacementAtAQuestion$",
 	},
 	{
 		name: "beside: undo does not go on after a restore", promise: "two histories are not mixed", file: "cmd/history/undo.go",
@@ -114,7 +114,7 @@ var besideMutants = []mutant{
 	},
 	{
 		name: "beside: a restore changes the ID for sync", promise: "P8 copies do not differ for good", file: "engine/backup/restore_in_place.go",
-		old: "man.Succeed(", new: "man.Replace(",
+		old: "man.Succeed(", new: "man.SucceedAfterErasure(",
 		tests: "^TestErasureKeepsTheIDForSync$",
 	},
 }

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,23 +16,19 @@ import (
 //	the first attempt has                    then
 //	committed, or written results            it is final
 //	started a program, or reported an error  it is final
-//	opened a pipe, a device or a terminal    it is final
+//	opened a pipe, a device or a terminal    it is final, except after KeepInput
 //	opened a regular file on stdin           the file is rewound
-//	asked for confirmation                   the next attempt asks again
-//	printed a notice                         the next attempt does not print it again
+//	shown a preview, and asked a question    the next attempt does so again
 //
 // dbconn.Conn.StartOverIfReplaced adds the conditions that depend on the database.
 
 // A commandRun records what a command has done so far, in one or more attempts.
 type commandRun struct {
 	began       time.Time
-	attempt     int          // from 0
+	written     int64        // the bytes of output before the command, or before its last question
 	hasAsked    bool         // the current attempt has asked for confirmation
-	rewindStdin func() error // nil unless the current attempt has opened a regular file on stdin
-
-	// The goroutines of a command may use these.
-	isFinal atomic.Bool // see MarkFinal
-	told    sync.Map    // the text of each notice, and the latest attempt that had it
+	rewindStdin func() error // nil unless the current attempt can read stdin again
+	isFinal     atomic.Bool  // see MarkFinal, which any goroutine may call
 }
 
 // RunCommand calls command, and calls it again as long as it fails without any effect because its
@@ -42,15 +37,14 @@ type commandRun struct {
 func (s *Session) RunCommand(ctx context.Context, command func() error) error {
 	// If this is a line of a script or of the shell, the command around it must not start over.
 	s.MarkFinal()
-	outer, run := s.run, &commandRun{began: time.Now()}
+	outer, run := s.run, &commandRun{began: time.Now(), written: s.DataWritten()}
 	s.run = run
 	defer func() { s.run = outer }()
 
-	settings, commits, written := s.Settings, s.DB.Commits(), s.DataWritten()
+	settings, commits := s.Settings, s.DB.Commits()
 	var err error
 	return s.DB.StartOverIfReplaced(ctx, func() error {
 		if err != nil {
-			run.attempt++
 			s.Settings = settings
 			if err := s.rewindInput(); err != nil {
 				return err
@@ -59,7 +53,7 @@ func (s *Session) RunCommand(ctx context.Context, command func() error) error {
 
 		err = command()
 		s.DB.ReleaseHistory()
-		hasEffect := run.isFinal.Load() || s.DB.Commits() != commits || s.DataWritten() != written
+		hasEffect := run.isFinal.Load() || s.DB.Commits() != commits || s.DataWritten() != run.written
 		if hasEffect && s.DB.MayRepeat(err) {
 			return dbconn.FinalError{Err: err}
 		}
@@ -81,19 +75,13 @@ func (s *Session) rewindInput() error {
 	return rewind()
 }
 
+// KeepInput lets the running command start over although it reads a pipe on stdin. Call it before
+// InputFile, and only if the writer of the pipe expects no answer.
+func (s *Session) KeepInput() { s.run.rewindStdin, _ = s.KeepPipedStdin() }
+
 // MarkFinal keeps the running command from starting over. Call it before an effect that a second
 // run would repeat, or that uses up an input.
 func (s *Session) MarkFinal() { s.run.isFinal.Store(true) }
 
 // CommandStart returns the time at which the first attempt of the running command began.
 func (s *Session) CommandStart() time.Time { return s.run.began }
-
-// recordNotice remembers the text of a notice, and reports whether an earlier attempt has
-// printed it.
-func (r *commandRun) recordNotice(text string) (isRepeat bool) {
-	latest, isKnown := r.told.Swap(text, r.attempt)
-	if r.isFinal.Load() {
-		r.told.Delete(text) // The command may run for days, and its notices must not pile up.
-	}
-	return isKnown && latest != r.attempt
-}

@@ -2,8 +2,10 @@ package terminal
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -156,6 +158,37 @@ func (t *Terminal) MarkStdin() (rewind func() error, ok bool) {
 	}, err == nil
 }
 
+// maxKeptInput limits the memory that KeepPipedStdin takes.
+const maxKeptInput = 16 << 20
+
+// KeepPipedStdin is MarkStdin for a pipe, whose input it keeps in memory. rewind fails if more than
+// maxKeptInput bytes have been read since.
+func (t *Terminal) KeepPipedStdin() (rewind func() error, ok bool) {
+	r, ok := t.In.(*interruptibleReader)
+	if !ok || !isPipe(r.r) {
+		return nil, false
+	}
+	r.kept, r.roomToKeep = [][]byte{bytes.Clone(r.rest)}, maxKeptInput
+	return func() error {
+		if r.roomToKeep < 0 {
+			return errors.New("the database was replaced, and the piped input is too large to be read again")
+		}
+		r.rest = bytes.Join(r.kept, nil)
+		return nil
+	}, true
+}
+
+// keep adds a chunk of input to r.kept, unless r keeps nothing.
+func (r *interruptibleReader) keep(chunk []byte) {
+	if r.kept == nil {
+		return
+	}
+	r.kept, r.roomToKeep = append(r.kept, bytes.Clone(chunk)), r.roomToKeep-len(chunk)
+	if r.roomToKeep < 0 {
+		r.kept = nil
+	}
+}
+
 // An openStream binds an interruptibleReader to the context of one command.
 type openStream struct {
 	ctx    context.Context // ends the wait
@@ -229,6 +262,10 @@ type interruptibleReader struct {
 	blocked   time.Duration   // the total time spent in r.Read
 	isReading bool            // done has yet to deliver the result of a read
 	hasEnded  bool            // confirmEnd has run
+
+	// See KeepPipedStdin.
+	kept       [][]byte
+	roomToKeep int
 }
 
 type readResult struct {
@@ -271,6 +308,7 @@ func (r *interruptibleReader) read(ctx context.Context, p []byte) (int, error) {
 	case result := <-r.done:
 		r.isReading = false
 		r.blocked += result.took
+		r.keep(r.buffer[:result.n])
 		n := copy(p, r.buffer[:result.n])
 		r.rest = r.buffer[n:result.n]
 		if len(r.rest) > 0 && result.err == io.EOF {
