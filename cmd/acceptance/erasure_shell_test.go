@@ -86,6 +86,29 @@ func TestSecretErasesCommandsWithItsText(t *testing.T) {
 	}
 }
 
+func TestSecretKeepsOwnCommandsWithACommonWord(t *testing.T) {
+	u := shellUser{t, t.TempDir()}
+	u.typeIn("t.kv", "set DEBUG true", "set verbose true", "list --limit 8080")
+	u.run("t.kv", "8080", "set", "-i", "PORT")
+	u.run("t.kv", "DEBUG=true\nPORT=8080\n", "import", "--format", "env", "--secret")
+	if u.historyHas("set DEBUG true") || !u.historyHas("set verbose true") || !u.historyHas("list --limit 8080") {
+		t.Errorf("the history files have %q, want all commands but the first", u.history())
+	}
+}
+
+func TestSecretErasesCommandsTypedThroughALink(t *testing.T) {
+	u := shellUser{t, t.TempDir()}
+	u.run("t.kv", "", "set", "theme", "dark")
+	if err := os.Symlink("t.kv", filepath.Join(u.home, "link.kv")); err != nil {
+		t.Fatal(err)
+	}
+	u.typeIn("link.kv", "set token ghp_abc123")
+	u.run("t.kv", "ghp_abc123", "set", "--secret", "token")
+	if u.historyHas("ghp_abc123") {
+		t.Errorf("the history files have %q, want no token", u.history())
+	}
+}
+
 // The shell's history knows a database by its path. Under another path, forget removes the commands
 // that have both the key and the value.
 func TestForgetErasesCommandsFromBeforeAMove(t *testing.T) {

@@ -132,8 +132,9 @@ func TestCostOfSecrets(t *testing.T) {
 		for _, want := range []string{"99 added, 1 changed", "100 same"} {
 			m.within(cost{20, 600}, "import --secret", func() {
 				out := mustRunKvsh(m.T, numberedText(`{"key":"K%d","value":"hidden"}`+"\n", 100), m.url, "import", "--secret")
-				if !strings.Contains(out, want) || !strings.Contains(out, `still has "K7" in plain text`) {
-					m.Errorf("import prints %q, want %q and a warning about K7", out, want)
+				isChanged := want != "100 same"
+				if !strings.Contains(out, want) || strings.Contains(out, `still has "K7" with other values`) != isChanged {
+					m.Errorf("import prints %q, want %q, and a warning about K7 only if its secret is new", out, want)
 				}
 			})
 		}

@@ -132,6 +132,9 @@ type TextSums [2]Sum
 // SumsOfText returns the TextSums of the plain text of a secret.
 func SumsOfText(plain []byte) TextSums {
 	text := bytes.TrimSuffix(plain, []byte("\n"))
+	if bytes.HasSuffix(text, []byte("\n")) {
+		return TextSums{SumOf(plain), SumOf(plain)} // As a value, text stands for a shorter text.
+	}
 	return TextSums{SumOf(text), SumOf(append(slices.Clip(text), '\n'))}
 }
 

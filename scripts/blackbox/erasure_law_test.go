@@ -446,6 +446,8 @@ func (e *erasure) fateOfLine(line typedLine) fate {
 		if e.way.scope != sameText && setsTarget && slices.ContainsFunc(e.before.versions, hasText) {
 			return mayGo
 		}
+	case e.way.scope == sameText && slices.Contains(commonTexts, line.text) && line.setKey == "":
+		return mustStay // Nobody has confirmed that every line with such a word may go.
 	case slices.ContainsFunc(e.before.in("test.kv"), isErased):
 		return mustGo
 	case setsTarget || slices.ContainsFunc(e.before.versions, hasText):

@@ -12,6 +12,7 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"
@@ -30,13 +31,18 @@ import (
 // the work. That needs no identity, because the file has the sums of the texts. They reveal nothing
 // new, since a secret is listed only if its text is stored in the clear.
 //
+// A forget in a script does the same, because it commits its deletes before it erases.
+//
 // The file is locks/.unerased-RANDOM in the database, which an erasure hands on to the database
 // that it builds. A database on a server has a folder for it in the user's state directory.
 const (
 	intentPrefix = ".unerased-"
 
-	// A line has the column family, the key, the sum of the ciphertext, and the sums of the text.
-	intentFormat = "%q %q %x %x %x\n"
+	// A secret has its column family, its key, the sum of its ciphertext, and the sums of its text.
+	secretFormat = "secret %q %q %x %x %x\n"
+
+	// A forgotten key has its column family, and the revision up to which its values are erased.
+	forgetFormat = "forget %q %q %d\n"
 )
 
 // intentDir returns the directory whose folder locks/ has the intent files of the session's
@@ -54,21 +60,20 @@ func intentDir(s *session.Session) string {
 	return ospath.Join(state, "servers", lockfile.NameFor(hosts+"/"+name))
 }
 
-// recordIntent durably adds secrets to the intent file of this process. If that fails, the write
-// goes on without a file, and its erasure is not deferred.
-func recordIntent(ctx context.Context, s *session.Session, secrets []dbconn.Secret) {
-	backlog := s.ErasureBacklog()
-	if backlog.Intent == nil {
-		backlog.Intent, _ = createIntent(ctx, s)
+// recordIntent durably appends lines to the intent file f, which it creates if f is nil, and
+// returns that file. After a failure it returns nil, and the write goes on without one.
+func recordIntent(ctx context.Context, s *session.Session, f *os.File, lines []byte) *os.File {
+	if f == nil {
+		var err error
+		if f, err = createIntent(ctx, s); err != nil {
+			return nil
+		}
 	}
-	if backlog.Intent == nil {
-		return
+	if _, err := f.Write(lines); err != nil || f.Sync() != nil {
+		f.Close()
+		return nil
 	}
-	_, err := backlog.Intent.Write(encodeIntent(secrets))
-	if err != nil || backlog.Intent.Sync() != nil {
-		backlog.Intent.Close()
-		backlog.Intent = nil
-	}
+	return f
 }
 
 func createIntent(ctx context.Context, s *session.Session) (*os.File, error) {
@@ -89,46 +94,59 @@ func createIntent(ctx context.Context, s *session.Session) (*os.File, error) {
 	return f, nil
 }
 
-func encodeIntent(secrets []dbconn.Secret) (text []byte) {
+func encodeSecrets(secrets []dbconn.Secret) (lines []byte) {
 	for _, sec := range secrets {
-		text = fmt.Appendf(text, intentFormat, sec.Family, sec.Key, sec.Sum, sec.Text[0], sec.Text[1])
+		lines = fmt.Appendf(lines, secretFormat, sec.Family, sec.Key, sec.Sum, sec.Text[0], sec.Text[1])
 	}
-	return text
+	return lines
 }
 
-// decodeIntent is the inverse of encodeIntent. It skips a line that a crash has cut off, whose
-// secret was never committed.
-func decodeIntent(text string) (secrets []dbconn.Secret) {
+func encodeForgets(targets []target, upTo engine.Rev) (lines []byte) {
+	for _, t := range targets {
+		lines = fmt.Appendf(lines, forgetFormat, t.Family, t.Key, upTo)
+	}
+	return lines
+}
+
+// decodeIntent parses an intent file. It skips a line that a crash has cut off, whose write was
+// never committed.
+func decodeIntent(text string) (secrets []dbconn.Secret, forgets []target) {
 	const size = len(secret.Sum{})
 	for line := range strings.Lines(text) {
-		var k dbconn.QueuedKey
+		if !strings.HasSuffix(line, "\n") {
+			break
+		}
+		t := target{scope: deletedValues}
+		if _, err := fmt.Sscanf(line, forgetFormat, &t.Family, &t.Key, &t.upTo); err == nil {
+			forgets = append(forgets, t)
+		}
+
 		var sum, first, second []byte
-		_, err := fmt.Sscanf(line, intentFormat, &k.Family, &k.Key, &sum, &first, &second)
+		_, err := fmt.Sscanf(line, secretFormat, &t.Family, &t.Key, &sum, &first, &second)
 		if err == nil && len(sum) == size && len(first) == size && len(second) == size {
-			text := secret.TextSums{secret.Sum(first), secret.Sum(second)}
-			secrets = append(secrets, dbconn.Secret{QueuedKey: k, Sum: secret.Sum(sum), Text: text})
+			t.Sum, t.Text = secret.Sum(sum), secret.TextSums{secret.Sum(first), secret.Sum(second)}
+			secrets = append(secrets, t.Secret)
 		}
 	}
-	return secrets
+	return secrets, forgets
 }
 
 // Flush erases the plain text that this process has yet to erase in the session's database.
 func Flush(ctx context.Context, s *session.Session) error {
 	backlog := s.TakeErasureBacklog()
 	err := erasePlainText(ctx, s, backlog.Secrets)
-	if backlog.Intent != nil {
-		closeIntent(ctx, backlog.Intent, err)
-	}
+	closeIntent(ctx, backlog.Intent, err)
 	return err
 }
 
-// closeIntent closes an intent file after its erasure has ended with err. The file stays for the
-// next writer if the erasure was held up, or refused for something that the user can remove. Other
-// failures are final, because a rewrite after each write would, for example, keep filling the disk.
+// closeIntent closes an intent file, if there is one, after its erasure has ended with err. The
+// file stays if err leaves the erasure to the next writer.
 func closeIntent(ctx context.Context, f *os.File, err error) {
+	if f == nil {
+		return
+	}
 	defer f.Close()
-	isRefused := exit.FindError(err, func(e *exit.Error) bool { return e.Code == exit.Refused }) != nil
-	if isRefused || isHeldUp(ctx, err) {
+	if isRefused(err) || isHeldUp(ctx, err) {
 		return
 	}
 
@@ -136,6 +154,12 @@ func closeIntent(ctx context.Context, f *os.File, err error) {
 	// next writer finds nothing to erase.
 	_ = f.Truncate(0)
 	_ = os.Remove(f.Name())
+}
+
+// isRefused reports whether err names something that the user can remove. Most other failures are
+// final, because a rewrite after each write would, for example, keep filling the disk.
+func isRefused(err error) bool {
+	return exit.FindError(err, func(e *exit.Error) bool { return e.Code == exit.Refused }) != nil
 }
 
 // isHeldUp reports whether err is a failure that passes by itself.
@@ -164,14 +188,27 @@ func FinishInterrupted(ctx context.Context, s *session.Session) {
 		if err != nil {
 			continue
 		}
-		text, err := io.ReadAll(f)
-		if err == nil {
-			err = erasePlainText(ctx, s, decodeIntent(string(text)))
-		}
+		err = finishIntent(ctx, s, f)
 		closeIntent(ctx, f, err)
 		if err != nil && !isHeldUp(ctx, err) && !s.IntentReported {
 			s.Report(fmt.Errorf("after an earlier command, %w", err))
 			s.IntentReported = true
 		}
 	}
+}
+
+// finishIntent does the erasure that the intent file f describes.
+func finishIntent(ctx context.Context, s *session.Session, f *os.File) error {
+	text, err := io.ReadAll(f)
+	if err != nil {
+		return err
+	}
+	secrets, forgets := decodeIntent(string(text))
+	if len(forgets) == 0 {
+		return erasePlainText(ctx, s, secrets)
+	}
+	if err := eraseAtOnce(ctx, s, forgets); err != nil {
+		return fmt.Errorf("forget has not erased the values of %s: %w", quote.Word(forgets[0].Key), err)
+	}
+	return nil
 }

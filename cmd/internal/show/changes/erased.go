@@ -34,10 +34,12 @@ func (x *ErasedVersions) Has(ctx context.Context, store dbconn.Reader, family, k
 	if x.isErased == nil && store != nil {
 		x.isErased = make(map[keyVersion]bool)
 		_ = store.View(ctx, func(tx engine.Tx) error { // After an error, the delete is shown.
-			// The first revision of an erasure has written a value, so it cannot be a real delete.
+			// The first and the last revision of an erasure wrote values, so neither is a real
+			// delete.
 			erasures, err := history.Erasures(tx)
 			for _, e := range erasures {
 				x.isErased[keyVersion{keyName{e.Family, e.Key}, e.First}] = true
+				x.isErased[keyVersion{keyName{e.Family, e.Key}, e.Last}] = true
 			}
 			return err
 		})
