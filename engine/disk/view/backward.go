@@ -44,6 +44,13 @@ type Filter func(*log.Record, *log.Operation) bool
 // wanted write. It always reports damage, imports, empty transactions and the oldest transaction of
 // each segment, so f must still test what it gets.
 func Backward(ctx context.Context, dir *vfs.Dir, from, to engine.Rev, mayWant Filter, f func(*Transaction) error) error {
+	// While the directory is open, no other one can get its inode.
+	var opened fs.FileInfo
+	if handle, err := dir.Open("."); err == nil {
+		defer handle.Close()
+		opened, _ = handle.Stat() // Without it, checkNotReplaced is merely slower.
+	}
+
 	reporter, err := newMissingReporter(dir, from, to, f)
 	if err != nil {
 		return fmt.Errorf("read the log: %w", err)
@@ -62,7 +69,7 @@ func Backward(ctx context.Context, dir *vfs.Dir, from, to engine.Rev, mayWant Fi
 	defer searches.running.Stop()
 
 	for search := searches.next(ctx); search != nil; search = searches.next(ctx) {
-		if err := reporter.checkNotReplaced(); err != nil {
+		if err := reporter.checkNotReplaced(opened); err != nil {
 			return err
 		}
 		err := cmp.Or(ctx.Err(), search.err)
@@ -349,7 +356,12 @@ func (m *missingReporter) record(r *Transaction, skipped engine.Rev) error {
 
 // checkNotReplaced returns engine.ErrReplaced if MANIFEST belongs to another copy of the database
 // than at the start. A segment that has been read before a successful check is from the first copy.
-func (m *missingReporter) checkNotReplaced() error {
+// opened describes the directory at the start, or is nil. MANIFEST is read only if that has
+// changed.
+func (m *missingReporter) checkNotReplaced(opened fs.FileInfo) error {
+	if now, err := m.dir.Stat("."); err == nil && opened != nil && vfs.SameFile(now, opened) {
+		return nil
+	}
 	man, err := manifest.Read(m.dir)
 	if err == nil && m.man != nil && !man.Ident.Is(&m.man.Ident) {
 		return engine.ErrReplaced
