@@ -41,8 +41,9 @@ const (
 	// A secret has its column family, its key, the sum of its ciphertext, and the sums of its text.
 	secretFormat = "secret %q %q %x %x %x\n"
 
-	// A forgotten key has its column family, and the revision up to which its values are erased.
-	forgetFormat = "forget %q %q %d\n"
+	// A forgotten key has its column family, the newest revision before its delete, and the place
+	// of the line in its script.
+	forgetFormat = "forget %q %q %d %q\n"
 )
 
 // intentDir returns the directory whose folder locks/ has the intent files of the session's
@@ -101,9 +102,9 @@ func encodeSecrets(secrets []dbconn.Secret) (lines []byte) {
 	return lines
 }
 
-func encodeForgets(targets []target, upTo engine.Rev) (lines []byte) {
+func encodeForgets(targets []target, after engine.Rev, place string) (lines []byte) {
 	for _, t := range targets {
-		lines = fmt.Appendf(lines, forgetFormat, t.Family, t.Key, upTo)
+		lines = fmt.Appendf(lines, forgetFormat, t.Family, t.Key, after, place)
 	}
 	return lines
 }
@@ -117,7 +118,7 @@ func decodeIntent(text string) (secrets []dbconn.Secret, forgets []target) {
 			break
 		}
 		t := target{scope: deletedValues}
-		if _, err := fmt.Sscanf(line, forgetFormat, &t.Family, &t.Key, &t.upTo); err == nil {
+		if _, err := fmt.Sscanf(line, forgetFormat, &t.Family, &t.Key, &t.after, &t.place); err == nil {
 			forgets = append(forgets, t)
 		}
 

@@ -19,9 +19,9 @@ func FuzzIntent(f *testing.F) {
 			QueuedKey: dbconn.QueuedKey{Family: family, Key: key},
 			Sum:       secret.SumOf([]byte(key)), Text: secret.SumsOfText([]byte(text)),
 		}
-		forget := target{Secret: dbconn.Secret{QueuedKey: one.QueuedKey}, scope: deletedValues, upTo: 1234}
+		forget := target{Secret: dbconn.Secret{QueuedKey: one.QueuedKey}, scope: deletedValues, after: 1234, place: text}
 		wantSecrets, wantForgets := []dbconn.Secret{one}, []target{forget}
-		encoded := string(encodeSecrets(wantSecrets)) + string(encodeForgets(wantForgets, forget.upTo))
+		encoded := string(encodeSecrets(wantSecrets)) + string(encodeForgets(wantForgets, forget.after, forget.place))
 		secrets, forgets := decodeIntent(encoded)
 		if !reflect.DeepEqual(secrets, wantSecrets) || !reflect.DeepEqual(forgets, wantForgets) {
 			t.Errorf("decodeIntent(%q) = %v, %v, want %v, %v", encoded, secrets, forgets, wantSecrets, wantForgets)
