@@ -438,7 +438,7 @@ func TestErasureKeepsTheIDForSync(t *testing.T) {
 	}
 }
 
-// A transaction commits after an erasure, but still meets its conflicts, and those of a restore.
+// A transaction commits after an erasure unless it has a real conflict. After a restore, it fails.
 func TestCommitAfterAReplacement(t *testing.T) {
 	for meanwhile, want := range map[string]int{
 		"forget -y other":              exit.Yes,

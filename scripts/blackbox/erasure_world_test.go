@@ -338,7 +338,7 @@ func (w *erasureWorld) typeIn(d db, lines map[string]typedLine) {
 		term.Finish(line + "\r")
 	}
 	term.Finish("\x04")
-	_ = c.Wait() // Its status is that of the last line.
+	_ = c.Wait() // The shell exits with the status of its last command.
 
 	saved, err := os.ReadFile(w.path(shellHistory))
 	w.check(err)
@@ -414,7 +414,7 @@ func (w *erasureWorld) readFiles() map[string]string {
 	return files
 }
 
-// versionsIn returns the versions in the store at path. Those of a key are sorted newest first.
+// versionsIn returns the versions in the store at path, newest first for each key.
 func (w *erasureWorld) versionsIn(path string) (all []storedVersion) {
 	store, err := local.Open(path, local.Options{ReadOnly: true})
 	if err != nil {

@@ -32,7 +32,7 @@ type commandRun struct {
 }
 
 // RunCommand calls command, and calls it again as long as it fails without any effect because its
-// database was replaced. Each call must parse the line anew, because a command may change its
+// database was replaced. Each call must parse the line again, because a command may change its
 // options as it runs. Settings are restored between the calls, and stay as the last one left them.
 func (s *Session) RunCommand(ctx context.Context, command func() error) error {
 	// If this is a line of a script or of the shell, the command around it must not start over.
