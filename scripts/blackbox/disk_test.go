@@ -12,8 +12,8 @@ import (
 
 // These tests mount images of disks, in a mount namespace of their own.
 
-// onDisk runs a shell script beside disk.img, an empty ext4 file system, and returns
-// what it prints.
+// onDisk runs a shell script beside disk.img, an empty ext4 file system, and returns what it
+// prints. $spare is the number of the last block, which the file system does not use.
 func onDisk(t *testing.T, script string) string {
 	t.Helper()
 	need(t, "unshare", "mount", "losetup", "mkfs.ext4")
@@ -21,8 +21,10 @@ func onDisk(t *testing.T, script string) string {
 	dir := t.TempDir()
 	c := exec.Command("unshare", "-m", "sh", "-c", `set -e
 cd "$1"
-truncate -s 8M disk.img
-mkfs.ext4 -q -F -b 4096 -O ^has_journal disk.img
+spare=2047
+truncate -s $(((spare + 1) * 4096)) disk.img
+echo $spare > bad-blocks
+mkfs.ext4 -q -F -b 4096 -O ^has_journal -l bad-blocks disk.img
 mkdir a b
 mount -o loop disk.img a 2>&1 || { echo "no loop device"; exit 0; }
 `+script, "sh", dir)
@@ -58,16 +60,21 @@ mount -o loop copy.img a
 	}
 }
 
-// spoil is a shell function that makes the last page of a file unreadable. The image
-// becomes shorter, so the loop device returns errors; all other files are in memory.
+// spoil is a shell function that makes the last page of a file unreadable, and nothing else. It
+// moves the page to the spare block, and cuts that block off the image, so that the loop device
+// returns an error for it. Cutting the image where ext4 has put the page would take other pages
+// with it, because the blocks of a file are in no fixed order.
 const spoil = `
 spoil() {
-	last=$(filefrag -s -v -b4096 "$1" | awk '/^ *[0-9]+:/ { gsub(/[.:]/, " "); end = $5 } END { print end }')
+	file=${1#a}
+	page=$((($(wc -c < "$1") - 1) / 4096))
 	umount a
+	block=$(debugfs -R "bmap $file $page" disk.img 2> /dev/null)
+	dd if=disk.img of=disk.img bs=4096 skip=$block seek=$spare count=1 conv=notrunc status=none
+	debugfs -w -R "bmap $file $page $spare" disk.img > /dev/null 2>&1
 	mount -o loop disk.img a
-	find a -type f ! -path "$1" -exec cat {} + > /dev/null
 	cp disk.img whole.img
-	truncate -s $((last * 4096)) disk.img
+	truncate -s $((spare * 4096)) disk.img
 }
 says() {
 	code=0
@@ -79,7 +86,7 @@ says() {
 // Ensure that a bad sector in a table is damage there, and that repair gets back what
 // was in it.
 func TestBadSectorInTable(t *testing.T) {
-	need(t, "filefrag", "awk")
+	need(t, "debugfs")
 	out := onDisk(t, spoil+`
 for i in $(seq 50); do echo "set k:$i $(head -c 3000 /dev/urandom | base64 -w 0)"; done | "$KVSH" -q a/t.kv
 "$KVSH" a/t.kv compact > /dev/null 2>&1
@@ -100,7 +107,7 @@ says a/t.kv check
 // Ensure that a bad sector in the log is damage there, and that nothing is cut off: when
 // it can be read again, everything is there.
 func TestBadSectorInLog(t *testing.T) {
-	need(t, "filefrag", "awk")
+	need(t, "debugfs")
 	out := onDisk(t, spoil+`
 for i in $(seq 50); do echo "set k:$i $(head -c 3000 /dev/urandom | base64 -w 0)"; done | "$KVSH" -q a/t.kv
 "$KVSH" a/t.kv hash > before
