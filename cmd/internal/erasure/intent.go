@@ -12,7 +12,6 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/message/exit"
-	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"
@@ -31,8 +30,6 @@ import (
 // the work. That needs no identity, because the file has the sums of the texts. They reveal nothing
 // new, since a secret is listed only if its text is stored in the clear.
 //
-// A forget in a script does the same, because it commits its deletes before it erases.
-//
 // The file is locks/.unerased-RANDOM in the database, which an erasure hands on to the database
 // that it builds. A database on a server has a folder for it in the user's state directory.
 const (
@@ -40,10 +37,6 @@ const (
 
 	// A secret has its column family, its key, the sum of its ciphertext, and the sums of its text.
 	secretFormat = "secret %q %q %x %x %x\n"
-
-	// A forgotten key has its column family, the newest revision before its delete, and the place
-	// of the line in its script.
-	forgetFormat = "forget %q %q %d %q\n"
 )
 
 // intentDir returns the directory whose folder locks/ has the intent files of the session's
@@ -95,41 +88,30 @@ func createIntent(ctx context.Context, s *session.Session) (*os.File, error) {
 	return f, nil
 }
 
-func encodeSecrets(secrets []dbconn.Secret) (lines []byte) {
+func encodeIntent(secrets []dbconn.Secret) (lines []byte) {
 	for _, sec := range secrets {
 		lines = fmt.Appendf(lines, secretFormat, sec.Family, sec.Key, sec.Sum, sec.Text[0], sec.Text[1])
 	}
 	return lines
 }
 
-func encodeForgets(targets []target, after engine.Rev, place string) (lines []byte) {
-	for _, t := range targets {
-		lines = fmt.Appendf(lines, forgetFormat, t.Family, t.Key, after, place)
-	}
-	return lines
-}
-
 // decodeIntent parses an intent file. It skips a line that a crash has cut off, whose write was
 // never committed.
-func decodeIntent(text string) (secrets []dbconn.Secret, forgets []target) {
+func decodeIntent(text string) (secrets []dbconn.Secret) {
 	const size = len(secret.Sum{})
 	for line := range strings.Lines(text) {
 		if !strings.HasSuffix(line, "\n") {
 			break
 		}
-		t := target{scope: deletedValues}
-		if _, err := fmt.Sscanf(line, forgetFormat, &t.Family, &t.Key, &t.after, &t.place); err == nil {
-			forgets = append(forgets, t)
-		}
-
+		var sec dbconn.Secret
 		var sum, first, second []byte
-		_, err := fmt.Sscanf(line, secretFormat, &t.Family, &t.Key, &sum, &first, &second)
+		_, err := fmt.Sscanf(line, secretFormat, &sec.Family, &sec.Key, &sum, &first, &second)
 		if err == nil && len(sum) == size && len(first) == size && len(second) == size {
-			t.Sum, t.Text = secret.Sum(sum), secret.TextSums{secret.Sum(first), secret.Sum(second)}
-			secrets = append(secrets, t.Secret)
+			sec.Sum, sec.Text = secret.Sum(sum), secret.TextSums{secret.Sum(first), secret.Sum(second)}
+			secrets = append(secrets, sec)
 		}
 	}
-	return secrets, forgets
+	return secrets
 }
 
 // Flush erases the plain text that this process has yet to erase in the session's database.
@@ -204,12 +186,5 @@ func finishIntent(ctx context.Context, s *session.Session, f *os.File) error {
 	if err != nil {
 		return err
 	}
-	secrets, forgets := decodeIntent(string(text))
-	if len(forgets) == 0 {
-		return erasePlainText(ctx, s, secrets)
-	}
-	if err := eraseAtOnce(ctx, s, forgets); err != nil {
-		return fmt.Errorf("forget has not erased the values of %s: %w", quote.Word(forgets[0].Key), err)
-	}
-	return nil
+	return erasePlainText(ctx, s, decodeIntent(string(text)))
 }

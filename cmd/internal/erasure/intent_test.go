@@ -19,18 +19,15 @@ func FuzzIntent(f *testing.F) {
 			QueuedKey: dbconn.QueuedKey{Family: family, Key: key},
 			Sum:       secret.SumOf([]byte(key)), Text: secret.SumsOfText([]byte(text)),
 		}
-		forget := target{Secret: dbconn.Secret{QueuedKey: one.QueuedKey}, scope: deletedValues, after: 1234, place: text}
-		wantSecrets, wantForgets := []dbconn.Secret{one}, []target{forget}
-		encoded := string(encodeSecrets(wantSecrets)) + string(encodeForgets(wantForgets, forget.after, forget.place))
-		secrets, forgets := decodeIntent(encoded)
-		if !reflect.DeepEqual(secrets, wantSecrets) || !reflect.DeepEqual(forgets, wantForgets) {
-			t.Errorf("decodeIntent(%q) = %v, %v, want %v, %v", encoded, secrets, forgets, wantSecrets, wantForgets)
+		want := []dbconn.Secret{one, one}
+		encoded := string(encodeIntent(want))
+		if got := decodeIntent(encoded); !reflect.DeepEqual(got, want) {
+			t.Errorf("decodeIntent(%q) = %v, want %v", encoded, got, want)
 		}
 
 		part := encoded[:min(max(cut, 0), len(encoded)-1)]
-		secrets, forgets = decodeIntent(part)
-		if len(forgets) > 0 || (len(secrets) > 0 && !reflect.DeepEqual(secrets, wantSecrets)) {
-			t.Errorf("decodeIntent(%q) = %v, %v, want at most %v", part, secrets, forgets, wantSecrets)
+		if got := decodeIntent(part); len(got) > 0 && !reflect.DeepEqual(got, want[:1]) {
+			t.Errorf("decodeIntent(%q) = %v, want at most %v", part, got, want[:1])
 		}
 		decodeIntent(text) // Any content must be harmless.
 	})
