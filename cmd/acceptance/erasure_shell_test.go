@@ -109,19 +109,23 @@ func TestSecretErasesCommandsTypedThroughALink(t *testing.T) {
 	}
 }
 
-// The shell's history knows a database by its path. Under another path, forget removes the commands
-// that have both the key and the value.
-func TestForgetErasesCommandsFromBeforeAMove(t *testing.T) {
-	u := shellUser{t, t.TempDir()}
-	u.typeIn("t.kv", "set token ghp_abc123", "exists token")
-	u.typeIn("other.kv", "set token unrelated")
-	if err := os.Rename(filepath.Join(u.home, "t.kv"), filepath.Join(u.home, "moved.kv")); err != nil {
-		t.Fatal(err)
-	}
+// The shell's history knows a database by its path. Under another path, an erasure removes the
+// commands that have both the key and the value.
+func TestErasesCommandsFromBeforeAMove(t *testing.T) {
+	for _, args := range [][]string{{"forget", "-y", "token"}, {"set", "--secret", "token", "ghp_abc123"}} {
+		t.Run(args[0], func(t *testing.T) {
+			u := shellUser{t, t.TempDir()}
+			u.typeIn("t.kv", "set token ghp_abc123", "exists token")
+			u.typeIn("other.kv", "set token unrelated")
+			if err := os.Rename(filepath.Join(u.home, "t.kv"), filepath.Join(u.home, "moved.kv")); err != nil {
+				t.Fatal(err)
+			}
 
-	u.run("moved.kv", "", "forget", "-y", "token")
-	if u.historyHas("ghp_abc123") || !u.historyHas("exists token") || !u.historyHas("set token unrelated") {
-		t.Errorf("the history files have %q, want only the commands without the token", u.history())
+			u.run("moved.kv", "", args...)
+			if u.historyHas("ghp_abc123") || !u.historyHas("exists token") || !u.historyHas("set token unrelated") {
+				t.Errorf("the history files have %q, want only the commands without the token", u.history())
+			}
+		})
 	}
 }
 
