@@ -21,6 +21,7 @@ import (
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/local"
 	"kvsh/engine/repair"
 	"kvsh/format"
 	"kvsh/format/files"
@@ -268,6 +269,9 @@ func ViewSide(ctx context.Context, s *session.Session, side Side, fn func(engine
 	}
 	if err != nil {
 		return err
+	}
+	if db, isLocal := store.(*local.DB); isLocal && dbpath.IsDatabase(key.Path) {
+		store, _ = local.KeepToHistory(db) // The comparison prints while it reads.
 	}
 	defer func() { err = exit.Outcome(err, store.Close()) }()
 
