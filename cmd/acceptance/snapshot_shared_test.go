@@ -23,7 +23,10 @@ func TestSaveBesideForbiddenSnapshots(t *testing.T) {
 		c := exec.Command("sh", "-ec", script)
 		c.Env = append(os.Environ(), "KVSH_IDENTITY=identity")
 		c.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uid, Gid: uid}}
-		out, _ := c.CombinedOutput()
+		out, err := c.CombinedOutput()
+		if c.ProcessState == nil {
+			t.Skipf("cannot run as user %d: %v", uid, err) // as in a user namespace
+		}
 		if c.ProcessState.ExitCode() != wantCode || !strings.Contains(string(out), wantSaid) {
 			t.Fatalf("%s = %v, %q, want %d and %q", script, c.ProcessState, out, wantCode, wantSaid)
 		}
