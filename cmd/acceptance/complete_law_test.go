@@ -75,9 +75,11 @@ func TestLawTabEnds(t *testing.T) {
 		"order:1", `{"total":120.5,"status":"paid","created":"2026-01-02"}`, "job:", "", "job:a/b/1", "x", "job:a/b/2", "y")
 
 	for i, protocol := range []string{"bash", "zsh", "fish", "cobra"} {
-		for _, typed := range testenv.SampleFor(t, positions, i) {
-			pressTab(t, tabRequest(protocol, typed)...)
-		}
+		t.Run(protocol, func(t *testing.T) {
+			for _, typed := range testenv.SampleFor(t, positions, i) {
+				pressTab(t, tabRequest(protocol, typed)...)
+			}
+		})
 	}
 }
 
