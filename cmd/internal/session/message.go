@@ -59,13 +59,22 @@ func (p Place) appendTo(text []byte) []byte {
 // WithMessage returns a context whose commits record --message, or else fallback, and s.Place. The
 // place is left out if the message leaves no room for it.
 func (s *Session) WithMessage(ctx context.Context, fallback string) context.Context {
-	message := cmp.Or(s.Settings.Message, fallback)
-	if s.Place.IsZero() {
+	return withPlace(ctx, cmp.Or(s.Settings.Message, fallback), s.Place)
+}
+
+// WithPlaceBefore is like WithMessage, for a command whose work goes on after its commit. The log
+// then says that the script has got up to that command, so a resumed script repeats just that one.
+func (s *Session) WithPlaceBefore(ctx context.Context) context.Context {
+	return withPlace(ctx, s.Settings.Message, s.PlaceBefore)
+}
+
+func withPlace(ctx context.Context, message string, place Place) context.Context {
+	if place.IsZero() {
 		return engine.WithMessage(ctx, message)
 	}
 
 	stored := append(make([]byte, 0, 128), message...)
-	stored = s.Place.appendTo(append(stored, placeMarker...))
+	stored = place.appendTo(append(stored, placeMarker...))
 	if len(stored) > engine.MaxMessageSize {
 		return engine.WithMessage(ctx, message)
 	}
