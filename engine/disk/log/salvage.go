@@ -35,7 +35,13 @@ type Fragment struct {
 
 	Bad       string // what is wrong; empty for an intact record
 	Truncated bool   // the bytes end before the record does
+
+	hasUndecoded bool // some bytes after Readable may be keys or values that are not in Partial
 }
+
+// IsCleanCut reports whether f only lacks its end, so that Ops and Partial have every key and value
+// in its bytes.
+func (f *Fragment) IsCleanCut() bool { return f.Truncated && !f.hasUndecoded }
 
 // Salvage splits a part of a segment into records, and decodes as much of each as it can. Unlike Walk, it does not
 // require the records to continue a log.
@@ -148,7 +154,19 @@ func decodeUnverified(frame []byte, start int) (f Fragment) {
 	if len(f.Ops) < f.Count {
 		f.Partial, f.hasPartialKey = partialOperation(rest)
 	}
+	f.hasUndecoded = f.Partial == nil && !endsBeforeKey(rest)
 	return f
+}
+
+// endsBeforeKey reports whether b is too short to have any key or value of the operation that it
+// begins with.
+func endsBeforeKey(b []byte) bool {
+	if len(b) < minOpSize {
+		return true
+	}
+	op := Op(b[0])
+	isKnown := op == OpSet || op == OpDelete || op == OpSetExpiring || op == OpIngest
+	return isKnown && len(b) <= OpSize(op, int(b[1]), 0, 0)
 }
 
 // partialOperation decodes an operation that extends past the end of b. It returns nil if the kind
