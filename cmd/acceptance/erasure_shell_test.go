@@ -66,10 +66,11 @@ func (u shellUser) historyHas(text string) bool { return strings.Contains(u.hist
 
 func TestSecretKeepsCommandsOfOtherDatabases(t *testing.T) {
 	u := shellUser{t, t.TempDir()}
-	u.typeIn("shop.kv", "set active true", "set DEBUG true", "list -w host=localhost", "list --limit 8080")
+	u.typeIn("shop.kv", "set active true", "set DEBUG true", "list -w host=localhost", "list --limit 8080",
+		"set HOST localhost:5433", "get postgres_user")
 	before := u.history()
 
-	const settings = "DEBUG=true\nHOST=localhost\nPORT=8080\n"
+	const settings = "DEBUG=true\nHOST=localhost\nPORT=8080\npostgres_user=postgres\n"
 	u.run("app.kv", settings, "import", "--format", "env")
 	u.run("app.kv", settings, "import", "--format", "env", "--secret")
 	if got := u.history(); got != before {
