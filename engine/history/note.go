@@ -184,6 +184,20 @@ func IsUndo(ctx context.Context, db engine.Store, rev engine.Rev) (isUndo bool, 
 	return isUndo, err
 }
 
+// WasUndone reports whether an undo has made the latest write of a key, which may be a delete.
+func WasUndone(plain engine.Tx, family, key string) (bool, error) {
+	tx, err := txOf(plain)
+	if err != nil {
+		return false, err
+	}
+	latest, err := LastVersion(tx, family, key)
+	if err != nil || latest.Rev == 0 {
+		return false, err
+	}
+	n, err := noteAt(tx, latest.Rev)
+	return n.rev == latest.Rev, err
+}
+
 // MarkLocal records that a transaction is a write of this database, although it writes to
 // SyncFamily. Undo would otherwise take it for a sync, and skip it.
 func MarkLocal(tx engine.Tx) error { return tx.In(undoFamily).Set(localKey, nil) }

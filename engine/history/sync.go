@@ -49,10 +49,14 @@ type PartnerLog interface {
 //	ConflictValuePrefix  + hash + version   the losing value, if it is kept
 //
 // hash is the [ConflictHash] of the contested key, and version identifies the losing write.
+//
+// The family also holds what the merges of edited sheets remember about a key, under
+// MergeMarksPrefix + hash. So an erasure of a key reaches that too.
 const (
 	ConflictFamily       = ".conflicts"
 	ConflictRecordPrefix = "r"
 	ConflictValuePrefix  = "v"
+	MergeMarksPrefix     = "m"
 )
 
 // conflictHashSize is the length of a ConflictHash in hex digits.

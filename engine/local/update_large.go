@@ -36,8 +36,8 @@ type LargeOptions struct {
 	// They count as changed.
 	Rewrite bool
 
-	// Presorted promises that the writes belong to one column family, and that their keys are
-	// strictly ascending. They then need no sort.
+	// Presorted promises that the writes are in strictly ascending order, by column family and
+	// then by key. They then need no sort.
 	Presorted bool
 
 	// CommitTime backdates the commit, as in engine.LoadOptions.

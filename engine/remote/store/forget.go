@@ -22,8 +22,9 @@ func (s *Store) EachValue(ctx context.Context, family string, keys []string, f f
 	// old version of a change. It counts only once.
 	values := make(map[keyAtRev]bool)
 	count := func(e *engine.Entry) {
-		// The description of a sync conflict is not a value of the key.
-		isDescription := strings.HasPrefix(e.Key, history.ConflictFamily+"\x00"+history.ConflictRecordPrefix)
+		// The description of a sync conflict and the marks of a merge are not values of the key.
+		name, isReserved := strings.CutPrefix(e.Key, history.ConflictFamily+"\x00")
+		isDescription := isReserved && !strings.HasPrefix(name, history.ConflictValuePrefix)
 		if e.Rev > 0 && !e.Deleted && !isDescription && !values[keyAtRev{e.Key, e.Rev}] {
 			f(e.Value)
 			values[keyAtRev{e.Key, e.Rev}] = true
