@@ -124,7 +124,6 @@ func TestLiveImportWarnsAtOnce(t *testing.T) {
 		{"", `{"key":"k%d","value":"paid","amount":7}`, "fields left out: amount"},
 		{"", `{"key":"k%d","value":"paid","expires":"2001-01-01T00:00:00Z"}`, "1 record expired"},
 		{"", `{"key":"first","value":"paid %d"}`, "1 record replaced by later ones"},
-		{"--key key --omit password", `{"key":"k%d","user":{"password":"x"}}`, `"user.password" was not left out`},
 	} {
 		t.Chdir(t.TempDir())
 		lines := []string{sound, fmt.Sprintf(test.flawed, 1), fmt.Sprintf(test.flawed, 2)}

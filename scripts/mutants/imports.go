@@ -105,7 +105,7 @@ var importMutants = []mutant{
 	{
 		name: "import: a batch is repeated after a forget", promise: "a live import loses no record", file: "cmd/internal/dbconn/replaced.go",
 		old: `if !c.MayRepeat(err) {`, new: `if !c.MayRepeat(err) || true {`,
-		tests: "^TestLoadRepeatableSurvivesAForget$",
+		tests: "^TestRepeatedLoadSurvivesAForget$",
 	},
 	{
 		name: "replaced: a final error ends the job", promise: "no output is printed twice", file: "cmd/internal/dbconn/replaced.go",

@@ -13,6 +13,7 @@ import (
 	"kvsh/engine/history"
 	"kvsh/engine/local"
 	"kvsh/engine/remote"
+	"kvsh/format/secret"
 )
 
 // This file has the writes that may be too large for Update, which keeps a transaction in memory.
@@ -88,7 +89,9 @@ func (c *Conn) UpdateLarge(
 	return c.loadNow(func() (engine.LoadResult, error) {
 		if server, ok := c.store.(remote.Store); ok {
 			return server.LoadComputed(ctx, func(tx engine.Tx) Writes {
-				markOverwrite(tx, o.Overwrite)
+				if onServer, ok := tx.(remote.OverwriteTx); ok {
+					onServer.MeanToOverwrite(o.Overwrite, secret.Is)
+				}
 				return compute(tx)
 			})
 		}

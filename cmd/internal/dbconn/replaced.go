@@ -152,18 +152,17 @@ func (c *Conn) begin(ctx context.Context, open func() (Store, error)) (engine.Op
 	}
 }
 
-// LoadRepeatable is like Load, for writes that can be read more than once. If the database is
-// replaced before they are committed, it loads them into the new one.
-func (c *Conn) LoadRepeatable(ctx context.Context, writes Writes, o LoadOptions) (engine.LoadResult, WriteResult, error) {
+// RepeatIfReplaced calls write, and calls it again as long as it fails because the database was
+// replaced. Unlike StartOverIfReplaced, it goes on with whatever is at the path, even nothing.
+func (c *Conn) RepeatIfReplaced(ctx context.Context, write func() error) error {
 	for retries := 0; ; retries++ {
-		counts, w, err := c.Load(ctx, writes, o)
-
+		err := write()
 		if !c.MayRepeat(err) {
-			return counts, w, err
+			return err
 		}
 		c.Refresh()
 		if err := backOff(ctx, retries); err != nil {
-			return counts, w, err
+			return err
 		}
 	}
 }

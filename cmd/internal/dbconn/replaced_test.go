@@ -11,7 +11,7 @@ import (
 
 // A load is repeated if forget replaces the database after the load has begun, whether it would
 // commit one record or new tables.
-func TestLoadRepeatableSurvivesAForget(t *testing.T) {
+func TestRepeatedLoadSurvivesAForget(t *testing.T) {
 	for _, size := range []int{1, 2 << 20} {
 		c := connect(t, "secret")
 		hasForgotten := false
@@ -26,9 +26,13 @@ func TestLoadRepeatableSurvivesAForget(t *testing.T) {
 				c.must(local.Forget(c.ctx, c.path, "", []string{"k"}, local.Options{}))
 			}
 		}
-		counts, _, err := c.LoadRepeatable(c.ctx, writes, LoadOptions{})
+		var counts engine.LoadResult
+		err := c.RepeatIfReplaced(c.ctx, func() (err error) {
+			counts, _, err = c.Load(c.ctx, writes, LoadOptions{})
+			return err
+		})
 		if counts.Added != 4 || err != nil {
-			t.Errorf("LoadRepeatable(values of %d bytes) = %+v, %v, want 4 added", size, counts, err)
+			t.Errorf("Load(values of %d bytes) = %+v, %v, want 4 added", size, counts, err)
 		}
 	}
 }

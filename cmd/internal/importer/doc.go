@@ -4,7 +4,7 @@
 // [LoadBatches]. It refuses an input that shows the options to be wrong, as when a first import would
 // lose rows.
 //
-// An import with --delete, --diff or --on-conflict merge must first find out what it changes.
+// An import of a table, or with --delete, --diff or --on-conflict merge, depends on the stored keys.
 // [Input.Sort] turns the writes into a [Sorted], and a merge join with the database gives a [Plan]
 // of the changes. For a merge, the join also sets the fields of each record in the stored object.
 // Of an exported sheet, it sets only the cells that were edited.

@@ -27,7 +27,7 @@ func (s *Sorted) join(ctx context.Context, tx engine.Tx, f changeFunc) (engine.L
 	}
 	defer input.Close()
 
-	j := mergeJoin{Sorted: s, tx: tx, input: input, yield: f, check: engine.ReplaceCheckOf(ctx)}
+	j := mergeJoin{Sorted: s, tx: tx, now: tx.Now(), input: input, yield: f, check: engine.ReplaceCheckOf(ctx)}
 	j.advance()
 
 	// With Delete, all records are in this column family. It must be joined even if the input is
@@ -49,6 +49,7 @@ func (s *Sorted) join(ctx context.Context, tx engine.Tx, f changeFunc) (engine.L
 type mergeJoin struct {
 	*Sorted
 	tx     engine.Tx
+	now    time.Time
 	yield  changeFunc
 	check  engine.ReplaceCheck // may refuse to replace a value, such as a secret
 	result engine.LoadResult
@@ -139,9 +140,8 @@ func (j *mergeJoin) storedEntries(family string) iter.Seq2[engine.Entry, error] 
 	case j.o.Delete:
 		return j.familyTx.Scan(engine.Range{Prefix: j.o.AddPrefix, Borrow: true})
 	case j.keys == nil:
-		// The range has no end, because joinFamily stops after the last record of the family.
-		return j.familyTx.Scan(engine.Range{From: string(j.inputKey), Borrow: true})
-	case len(j.keys[family]) > maxNamedKeys && !j.o.IsMerged:
+		return j.entriesNearInput
+	case len(j.keys[family]) > maxNamedKeys && !j.o.Merges():
 		// The server counts only the keys that match the range as read; see Sorted.keys.
 		return j.familyTx.Scan(rangeOf(j.keys[family]))
 	}
@@ -151,6 +151,30 @@ func (j *mergeJoin) storedEntries(family string) iter.Seq2[engine.Entry, error] 
 			e, err := j.familyTx.Get(key)
 			if !errors.Is(err, engine.ErrNotFound) && !yield(e, err) {
 				return
+			}
+		}
+	}
+}
+
+// maxSkippedKeys is how many stored keys in a row a scan passes over before a new scan is cheaper.
+const maxSkippedKeys = 1024
+
+// entriesNearInput yields the stored entries from the current key of the input on. It jumps over long
+// runs of keys that the input lacks, so that a few records do not read a whole database. It does not
+// end with the input, because joinFamily stops after the last record of the family.
+func (j *mergeJoin) entriesNearInput(yield func(engine.Entry, error) bool) {
+	for skipped := maxSkippedKeys; skipped == maxSkippedKeys; {
+		skipped = 0
+		for e, err := range j.familyTx.Scan(engine.Range{From: string(j.inputKey), Borrow: true}) {
+			skipped++
+			if e.Key >= string(j.inputKey) {
+				skipped = 0
+			}
+			if !yield(e, err) {
+				return
+			}
+			if skipped == maxSkippedKeys {
+				break
 			}
 		}
 	}
@@ -176,21 +200,24 @@ func (j *mergeJoin) takeInput(family string, stored engine.Entry) error {
 		j.next.Expires = time.UnixMilli(v.Expires)
 	}
 
-	now := j.tx.Now()
-	if j.merger != nil && j.merger.sheet != nil {
-		var action rowAction
-		j.next.Value, action = j.merger.reduceRow(j.inputKey, v.Value, j.old.Value, j.old.Live(now))
-		switch action {
-		case sameRow:
+	now := j.now
+	exists, isSheet := j.old.Live(now), j.merger != nil && j.merger.sheet != nil
+	if isSheet {
+		edits, action, err := j.merger.reduceRow(j.tx, j.inputKey, v.Value, j.old.Value, exists)
+		switch {
+		case err != nil:
+			return err
+		case action == sameRow:
 			j.result.Same++
 			return nil
-		case keptRow:
+		case action == keptRow:
 			j.result.Kept++
 			return nil
 		}
+		j.next.Value = edits
 	}
 	if j.merger != nil && j.next.Live(now) {
-		if err := j.merger.merge(j.familyTx, j.inputKey, &j.old, &j.next); err != nil {
+		if err := j.merger.merge(j.familyTx, j.inputKey, &j.old, &j.next, exists); err != nil {
 			return fmt.Errorf("key %q: %w", j.inputKey, err)
 		}
 	}
@@ -208,11 +235,14 @@ func (j *mergeJoin) takeInput(family string, stored engine.Entry) error {
 	}
 
 	d := history.Difference{Key: string(j.inputKey)}
-	if j.old.Live(now) {
+	if exists {
 		d.Old = &j.old
 	}
 	if j.next.Live(now) {
 		d.New = &j.next
 	}
-	return j.yield(family, d)
+	if err := j.yield(family, d); err != nil || !isSheet {
+		return err
+	}
+	return j.yield(history.ConflictFamily, j.merger.sheet.rounds.marksChange(now))
 }

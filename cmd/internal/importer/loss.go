@@ -17,14 +17,15 @@ import (
 // value. Undo cannot bring them back, because they are never written. What happens depends on who
 // is probably running the import:
 //
-//	the import                           the outcome
-//	the first one, from a file           it is refused, because the flags are probably wrong
-//	the first one, from a pipe           the rest is stored, and Shortfall returns an error
-//	a later one, or one with --batch     the rest is stored, with a warning (see findings.go)
+//	the import                    the outcome
+//	the first one, from a file    it is refused, because the flags are probably wrong
+//	any other                     the rest is stored, and Shortfall returns an error
 //
 // An import is the first one if no stored key starts with Options.AddPrefix. A later import belongs
-// to a running job, whose flags have worked before, and a refusal would cost it a day's input. A
-// pipe is never refused, because it cannot be read again.
+// to a running job, whose flags have worked before, and a refusal would cost it a day's input. It
+// gets only a warning (see findings.go) for a further column, or for repeats under a rule that the
+// user has chosen. A pipe is never refused, because it cannot be read again, and batches have been
+// committed before the loss is known.
 
 // A loss describes a part of the input that is not stored.
 type loss struct {
@@ -32,28 +33,33 @@ type loss struct {
 	ways  []files.Suggestion // how to avoid the loss, or to accept it
 }
 
-// checkLosses refuses the first import of a file if it loses data. Call it after the last record.
+// checkLosses refuses the first import of a file if it loses data, and otherwise sets in.loss. Call
+// it after the last record.
 func (in *Input) checkLosses() error {
-	if in.o.Batch > 0 {
-		return nil
-	}
-	lost := cmp.Or(in.lostRows(), in.lostColumns())
-	if lost == nil || in.hasStoredKey(engine.Range{Prefix: in.o.AddPrefix}) {
+	rows := in.lostRows()
+	lost := cmp.Or(rows, in.lostColumns())
+	if lost == nil {
 		return nil
 	}
 
+	isFirst := in.o.Batch == 0 && !in.hasStoredKey(engine.Range{Prefix: in.o.AddPrefix})
 	// A running feed may find its range empty, as after a quiet night, or when a worker has drained
 	// it. A lone repeat is then more likely a correction than a sign of the wrong key.
-	mayBeFeed := in.o.Delete || !in.o.IsFile
 	isLoneRepeat := in.repeats.count == 1 && in.lostColumns() == nil
-	if mayBeFeed && isLoneRepeat && in.o.HasCommits() {
-		return nil
+	if isFirst && in.o.Delete && isLoneRepeat && in.o.HasCommits() {
+		isFirst = false
 	}
 
-	if in.o.IsFile {
+	// In a live stream of JSON, a repeated key is an update.
+	isStream := in.o.IsLive && in.records.Format == files.JSONL
+	switch {
+	case isFirst && in.o.IsFile:
 		return in.refusal(in.name()+": the import would lose data, because "+lost.cause, lost.ways)
+	case isFirst:
+		in.loss = lost
+	case !in.o.HasRule && !isStream:
+		in.loss = rows
 	}
-	in.pipedLoss = lost
 	return nil
 }
 
@@ -73,6 +79,9 @@ func (in *Input) lostRows() *loss {
 
 	const joinFields = "to keep every record, join several fields with --key A,B"
 	accept := files.Suggestion{Text: "to keep only the last record of each key", Flags: []string{"--on-conflict", "replace"}}
+	if o.IsUpsert && !o.Secret && in.hasStoredKey(engine.Range{Prefix: o.AddPrefix}) {
+		accept.Flags[1] = "merge" // The stored records must keep their other fields.
+	}
 	switch {
 	case in.mergesFamilies:
 		accept.Text = "to keep the column families apart, leave out --cf; " + accept.Text
@@ -154,14 +163,16 @@ func (in *Input) Shortfall(isCommitted bool) error {
 		return exit.Refusedf("%s without deleting any key, because %s", imported, warning.Text).
 			WithHint("import all pages as one input; to mirror only these records, extract their list, as with jq .data")
 	}
-	if in.pipedLoss != nil {
-		// The input has no name under which it can be read again, so the hint has no commands.
-		return &exit.Error{
-			Code: exit.Refused, Msg: imported + " only in part, because " + in.pipedLoss.cause,
-			Err: &files.InputError{Suggestions: in.pipedLoss.ways},
-		}
+	if in.loss == nil {
+		return nil
 	}
-	return nil
+
+	// Unless the input has a name under which it can be read again, the hint has no commands.
+	ways := &files.InputError{Suggestions: in.loss.ways}
+	if in.o.IsFile {
+		ways.Name = in.o.Name
+	}
+	return &exit.Error{Code: exit.Refused, Msg: imported + " only in part, because " + in.loss.cause, Err: ways}
 }
 
 // refusal returns an error with exit status 6. userfile.WithHint turns ways into commands.
@@ -213,7 +224,7 @@ func (in *Input) repeatNotices() []notice.Notice {
 	warning := notice.AlertIf(in.repeats.losesData() && !o.ExpectsRepeats, text)
 
 	switch {
-	case o.Key == "" || in.pipedLoss != nil:
+	case o.Key == "" || in.loss != nil:
 		return []notice.Notice{warning}
 	case o.Delete || o.IsMerged:
 		return []notice.Notice{warning, notice.Tip("--key A,B builds the key from several fields")}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/quote"
@@ -37,15 +38,33 @@ type inputTable struct {
 
 	// parents has the paths with columns below them. For the column a.b.c, those are a and a.b.
 	parents map[string]bool
+
+	// outer has, for each column, the columns whose names are paths above it.
+	outer [][]int
 }
 
 func newInputTable(columns []string, keys *namespaces) inputTable {
-	return inputTable{
+	t := inputTable{
 		columns: columns,
 		schema:  newSchema(columns, keys),
 		cells:   field.NewColumns(columns...),
 		parents: parentPaths(columns),
+		outer:   make([][]int, len(columns)),
 	}
+
+	indexOf := map[string]int{}
+	for i, column := range columns {
+		indexOf[column] = i
+	}
+	for i, column := range columns {
+		// The added dot makes the column a count as one above the column .a, which is a path to it.
+		for parent := range parentPaths([]string{strings.TrimPrefix(column, ".") + "."}) {
+			if outer, ok := indexOf[parent]; ok && outer != i {
+				t.outer[i] = append(t.outer[i], outer)
+			}
+		}
+	}
+	return t
 }
 
 func parentPaths(columns []string) map[string]bool {
@@ -75,7 +94,7 @@ func (m *merger) assignCells(tx engine.Tx, t target, topLevel []field.Value, row
 	cells, _ := m.table.cells.Find(row)
 	m.shifts.addRow(t.doc, cells)
 
-	stored := storedFields{schema: m.table.schema, doc: t.doc, topLevel: topLevel}
+	stored := storedFields{table: &m.table, cells: cells, doc: t.doc, topLevel: topLevel}
 	for column, cell := range cells {
 		name := m.table.columns[column]
 		if cell.Kind == field.Missing {
@@ -87,13 +106,19 @@ func (m *merger) assignCells(tx engine.Tx, t target, topLevel []field.Value, row
 
 		// Skip unchanged cells first, because settling a destination may scan the database.
 		likely := stored.likelyDestination(column)
-		if isUnchanged(cell, likely.old) || m.table.isFlattened(name, cell, likely.old) {
+		isFullRow := t.isNew && m.o.IsUpsert
+		if !isFullRow && (isUnchanged(cell, likely.old) || m.table.isFlattened(name, cell, likely.old)) {
 			continue
 		}
 
-		dest, err := m.table.settleDestination(tx, likely)
+		dest, err := m.settleDestination(tx, likely, t.isNew)
 		if err != nil {
 			return err
+		}
+		// An empty cell leaves a gap as it is. In a full row it becomes a field, but not a nested one.
+		becomesField := isFullRow && !dest.isPath && !m.table.parents[name]
+		if isGap(dest.old) && len(cellText(cell)) == 0 && !becomesField {
+			continue
 		}
 		if err := m.assignCell(t.key, cell, dest); err != nil {
 			return err
@@ -102,9 +127,10 @@ func (m *merger) assignCells(tx engine.Tx, t target, topLevel []field.Value, row
 	return nil
 }
 
-// storedFields has the fields of the stored object doc, by column.
+// storedFields has the fields of the stored object doc that belong to the cells of a row, by column.
 type storedFields struct {
-	schema   *schema
+	table    *inputTable
+	cells    []field.Value
 	doc      []byte
 	topLevel []field.Value
 
@@ -113,29 +139,39 @@ type storedFields struct {
 }
 
 // likelyDestination returns the destination of a column as far as this object can tell. A name with
-// a dot is taken for a path, unless the object has a top-level field of that name.
+// a dot is taken for a path, unless the object has a top-level field of that name. An empty cell
+// clears nothing in a parent that the row spells out, because an export has both columns if some
+// other record has the dotted name.
 func (f *storedFields) likelyDestination(column int) destination {
-	if f.topLevel[column].Kind != field.Missing || !f.schema.isDotted(column) {
+	isFilled := func(column int) bool { return !f.cells[column].Empty() }
+	mayBePath := f.topLevel[column].Kind == field.Missing && f.table.schema.isDotted(column)
+	if !mayBePath || (!isFilled(column) && slices.ContainsFunc(f.table.outer[column], isFilled)) {
 		return destination{column: column, old: f.topLevel[column]}
 	}
 	if f.nested == nil {
-		f.nested = f.schema.nestedFields(f.doc)
+		f.nested = f.table.schema.nestedFields(f.doc)
 	}
 	return destination{column: column, old: f.nested[column], isPath: true}
 }
 
 // settleDestination checks a likely destination against the other stored records, and returns the
-// final one. Learning the schema takes a scan, so it is done only for a path or a gap. An existing
-// top-level field that is not null already tells assignCell the place and the type.
-func (t *inputTable) settleDestination(tx engine.Tx, likely destination) (destination, error) {
+// final one. An existing top-level field that is not null already tells assignCell the place and
+// the type. Anything else may take a scan to learn the schema. The cost of an upsert must not grow
+// with the database, so it makes do with its sample, unless that has left the place of a cell in an
+// existing record open.
+func (m *merger) settleDestination(tx engine.Tx, likely destination, isNew bool) (destination, error) {
 	if !likely.isPath && !isGap(likely.old) {
 		return likely, nil
 	}
-	if err := t.schema.learn(tx); err != nil {
-		return destination{}, err
+	schema := m.table.schema
+	isPlaceOpen := likely.isPath && !isNew && !schema.knowsPlace(likely.column)
+	if !m.o.IsUpsert || isPlaceOpen {
+		if err := schema.learn(tx); err != nil {
+			return destination{}, err
+		}
 	}
 
-	if likely.isPath && !t.schema.isPath(likely.column) {
+	if likely.isPath && !schema.isPath(likely.column) {
 		// The dot is part of a name, as in Sepal.Length, so the cell becomes a new top-level field.
 		return destination{column: likely.column}, nil
 	}
@@ -168,13 +204,9 @@ func (m *merger) assignCell(key []byte, cell field.Value, dest destination) erro
 	return nil
 }
 
-// fillGap is assignCell for a field that is missing or null. An empty cell leaves the gap as it is.
+// fillGap is assignCell for a field that is missing or null.
 func (m *merger) fillGap(key []byte, cell field.Value, dest destination) {
 	text := cellText(cell)
-	if len(text) == 0 {
-		return
-	}
-
 	name := m.table.columns[dest.column]
 	if !m.table.schema.isStored[dest.column] {
 		m.additions.addField(name)

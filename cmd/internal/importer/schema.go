@@ -2,8 +2,11 @@ package importer
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/quote"
 	"kvsh/engine"
 	"kvsh/format/field"
 )
@@ -17,6 +20,9 @@ import (
 // part of a key up to its last separator, such as user: in user:7. A column takes the type of the
 // first value in the row's own namespace. Failing that, it takes the type of the first value in any
 // record that the schema has read, and failing that, it is text.
+//
+// A schema first reads a sample of the records near the first key of the table. It reads all the
+// others only on demand.
 
 const namespaceSeparators = ":/"
 
@@ -58,18 +64,22 @@ func (n *namespaces) prefix() string {
 	return strings.TrimSuffix(n.common, rest)
 }
 
-// A schema is what the stored records say about the columns of a table. Finding that out takes a
-// scan, so learn is called only once a cell needs it.
+// A schema is what the stored records say about the columns of a table.
 type schema struct {
 	names     []string              // the names of the columns
-	prefix    string                // the prefix of the keys that learn scans
+	prefix    string                // the prefix of the keys that the schema reads
 	dotted    map[int]*dottedColumn // by the index of the column
 	isLearned bool
 	isStored  []bool // for each column, whether some record has its field
 
+	// isAllText says that the sample has no type but String, and no nested field, for any column.
+	isAllText bool
+
 	// These hold the types by column: of all records read, and of each namespace of the input.
+	// untyped counts the pairs of a namespace and a column that still lack a top-level type.
 	overall     []columnKinds
 	byNamespace map[string][]columnKinds
+	untyped     int
 
 	nestedFields pathReader // reads the dotted columns as paths
 }
@@ -90,6 +100,7 @@ func newSchema(names []string, keys *namespaces) *schema {
 	s := &schema{
 		names: names, prefix: keys.prefix(), dotted: map[int]*dottedColumn{}, isStored: make([]bool, len(names)),
 		overall: make([]columnKinds, len(names)), byNamespace: map[string][]columnKinds{},
+		untyped: len(names) * len(keys.names), isAllText: true,
 	}
 	for name := range keys.names {
 		s.byNamespace[name] = make([]columnKinds, len(names))
@@ -128,9 +139,59 @@ func (s *schema) newPathReader(pathOf func(column int) string) pathReader {
 
 func (s *schema) isDotted(column int) bool { return s.dotted[column] != nil }
 
-// learn reads records until no later record can change the schema. It must precede any use of isStored, isPath, isElement and kindOf.
+// sampleSize is how many records a sample reads on each side of the first key of a table.
+const sampleSize = 100
+
+// sample reads the records near a key. It fails if they lack a column, but have a field that differs
+// from it only in letter case: a query for either name would miss the other records.
+func (s *schema) sample(tx engine.Tx, key string) error {
+	var fields []string
+	note := func(record []byte) {
+		eachMember(record, func(name string, _ field.Value) { fields = append(fields, name) })
+	}
+	for _, r := range []engine.Range{{From: key}, {To: key, Reverse: true}} {
+		r.Limit = sampleSize
+		if err := s.read(tx, r, note); err != nil {
+			return err
+		}
+	}
+
+	unknown := map[string]string{} // the columns that no record has, by their names in lower case
+	for i, name := range s.names {
+		if !s.isStored[i] {
+			unknown[strings.ToLower(name)] = name
+		}
+		isText := func(kinds []columnKinds) bool { return cmp.Or(kinds[i].asName, field.String) == field.String }
+		s.isAllText = s.isAllText && isText(s.overall) && !s.isPath(i)
+		for _, kinds := range s.byNamespace {
+			s.isAllText = s.isAllText && isText(kinds)
+		}
+	}
+
+	for _, name := range fields {
+		column, isUnknown := unknown[strings.ToLower(name)]
+		if isUnknown && !slices.Contains(s.names, name) {
+			return exit.Refusedf("the table has the column %s, but the stored records call that field %s", quote.Word(column), quote.Word(name)).
+				WithHint("rename the column in the header; to replace whole records with the rows instead, use --on-conflict replace")
+		}
+	}
+	return nil
+}
+
+// learn reads records until no later record can change the schema.
 func (s *schema) learn(tx engine.Tx) error {
 	if s.isLearned {
+		return nil
+	}
+	err := s.read(tx, engine.Range{}, func([]byte) {})
+	s.isLearned = err == nil
+	return err
+}
+
+// read learns from the records in a range, until every column has a type. It passes each record to
+// note.
+func (s *schema) read(tx engine.Tx, r engine.Range, note func(record []byte)) error {
+	if s.untyped == 0 {
 		return nil
 	}
 
@@ -141,10 +202,9 @@ func (s *schema) learn(tx engine.Tx) error {
 
 	// If all rows are directly under the prefix, records in deeper namespaces are ignored.
 	isOneNamespace := len(s.byNamespace) == 1 && s.byNamespace[s.prefix] != nil
-	// untyped counts the pairs of a namespace and a column that still lack a top-level type.
-	untyped := len(s.names) * len(s.byNamespace)
 
-	for e, err := range tx.Scan(engine.Range{Prefix: s.prefix, Borrow: true}) {
+	r.Prefix, r.Borrow = s.prefix, true
+	for e, err := range tx.Scan(r) {
 		if err != nil {
 			return err
 		}
@@ -157,6 +217,7 @@ func (s *schema) learn(tx engine.Tx) error {
 			continue
 		}
 
+		note(e.Value)
 		nested, parents := nestedOf(e.Value), parentsOf(e.Value)
 		for i, c := range s.dotted {
 			c.learn(fields[i], nested[i], parents[i])
@@ -168,13 +229,11 @@ func (s *schema) learn(tx engine.Tx) error {
 		}
 
 		learnKinds(s.overall, fields, nested)
-		untyped -= learnKinds(own, fields, nested)
-		if untyped == 0 {
+		s.untyped -= learnKinds(own, fields, nested)
+		if s.untyped == 0 {
 			break
 		}
 	}
-
-	s.isLearned = true
 	return nil
 }
 
@@ -212,6 +271,9 @@ func (s *schema) isPath(column int) bool {
 	}
 	return c.isReached || c.parentKind != field.Missing
 }
+
+// knowsPlace reports whether some record has shown if a dotted column is a name or a path.
+func (s *schema) knowsPlace(column int) bool { return s.dotted[column].isName || s.isPath(column) }
 
 // isElement reports whether the parent of a dotted column is an array.
 func (s *schema) isElement(column int) bool { return s.dotted[column].parentKind == field.List }

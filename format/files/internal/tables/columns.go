@@ -314,11 +314,11 @@ func (t *Reader) namesRequiredColumns(at int) bool {
 // the window. It trims spaces and, in a sheet (see sheet.go), removes the marks that protect the
 // names.
 func (t *Reader) cellNames(at int) []string {
-	marked, hasBases := t.markedColumn(t.fields), findBaseColumn(t.fields).exists()
+	marked, hasBases := t.markedColumn(t.fields), t.hasBases(t.fields)
 	isSheet := t.isSheetHeader(t.fields)
 	// When a sheet is merged into stored records, its names must match the stored fields exactly.
 	// So their spaces are kept, even if a spreadsheet has dropped the quotes that protected them.
-	keepsSpaces := isSheet && t.Opt.IsMerged
+	keepsSpaces := t.comesBack(t.fields)
 
 	names := make([]string, len(t.fields))
 	for i, field := range t.fields {

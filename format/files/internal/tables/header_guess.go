@@ -177,7 +177,7 @@ func (t *Reader) refuseCandidate(c candidate, search *headerSearch) error {
 	if len(names) > width {
 		names = names[:width]
 	}
-	names = withoutColumn(names, findBaseColumn(t.fields))
+	names = withoutColumn(names, titledBaseColumn(t.fields))
 
 	// Treat the candidate as the header, so that the error has its line number and lists its cells.
 	t.In.Consume(c.at)

@@ -18,21 +18,64 @@ import (
 // sheet. A sheet may be edited and then merged back into the database (--on-conflict merge). By
 // then, the user may have moved that column, or saved the sheet with tabs.
 //
-// A sheet with keys also has a column of bases (format.SheetBase), which identifies it too. The
-// reader takes that column out of the header and of each row, so it is never part of a record.
+// A sheet with keys also has a column of bases (format.SheetBase), which identifies it too, even
+// under another title. The reader takes that column out of the header and of each row, so it is
+// never part of a record.
+
+// A Sheet says what the start of a table shows about its export.
+type Sheet struct {
+	IsSheet  bool
+	HasBases bool
+
+	// FirstBase is the first intact base. It is nil if the first rows have none.
+	FirstBase *format.SheetBase
+}
+
+// Sheet describes the table. Call it after ReadPreamble.
+func (t *Reader) Sheet() Sheet {
+	return Sheet{IsSheet: t.isSheet, HasBases: t.base.at.exists(), FirstBase: t.base.first}
+}
 
 // A baseColumn is the column of the bases.
 type baseColumn struct {
-	at   column // its position in the file, or noColumn
-	cell []byte // its cell in the current row
+	at    column            // its position in the file, or noColumn
+	first *format.SheetBase // see Sheet.FirstBase
+	cell  []byte            // its cell in the current row
 
 	// parsed is that cell, but only in a merge with --decimal or --dates; see isUnedited.
 	parsed format.SheetBase
 }
 
-// findBaseColumn returns the position of the bases in a header, or noColumn. If a stored field has
-// the same name, its column comes first.
-func findBaseColumn(header [][]byte) column {
+// findBases finds the column of bases for a header, given the text below it. That is the column with
+// the name format.SheetBaseColumn or, if there is none, the first that has an intact base.
+func (t *Reader) findBases(header [][]byte, below []byte) baseColumn {
+	titled := titledBaseColumn(header)
+	if len(header) == 1 {
+		return baseColumn{at: noColumn}
+	}
+
+	r := row{dialect: t.dialect}
+	for rows := 0; len(below) > 0 && (titled.exists() || rows < SampleRows); rows++ {
+		n, _, fault := r.split(below)
+		if fault != nil {
+			break
+		}
+		for i, cell := range r.fields[:min(len(r.fields), len(header))] {
+			if titled.exists() && column(i) != titled {
+				continue
+			}
+			if base, ok := format.ParseSheetBase(bytes.TrimSpace(cell)); ok {
+				return baseColumn{at: column(i), first: &base}
+			}
+		}
+		below = below[n:]
+	}
+	return baseColumn{at: titled}
+}
+
+// titledBaseColumn returns the position of format.SheetBaseColumn in a header, or noColumn. If a
+// stored field has the same name, its column comes first.
+func titledBaseColumn(header [][]byte) column {
 	if len(header) == 1 {
 		return noColumn
 	}
@@ -96,7 +139,18 @@ func (t *Reader) ValueColumn() string {
 
 // isSheetHeader reports whether a header belongs to a sheet.
 func (t *Reader) isSheetHeader(header [][]byte) bool {
-	return t.IsSheet || findBaseColumn(header).exists() || t.markedColumn(header).exists()
+	return t.IsSheet || t.hasBases(header) || t.markedColumn(header).exists()
+}
+
+// hasBases reports whether the table has a column of bases. Until setHeader has searched the rows,
+// only the title in a candidate for the header can tell.
+func (t *Reader) hasBases(header [][]byte) bool {
+	return t.base.at.exists() || titledBaseColumn(header).exists()
+}
+
+// comesBack reports whether a header belongs to a sheet that may be merged into stored records.
+func (t *Reader) comesBack(header [][]byte) bool {
+	return t.hasBases(header) || (t.Opt.IsMerged && t.isSheetHeader(header))
 }
 
 // markedColumn returns the column whose mark shows that a header belongs to a sheet, or noColumn.
@@ -127,16 +181,13 @@ func (t *Reader) markedColumn(header [][]byte) column {
 	return noColumn
 }
 
-// isMergedSheet reports whether the table is a sheet that is being merged back. It may be called
-// before the header has been read, and then examines the next row.
+// isMergedSheet is comesBack for the header of the table. It may be called before the header has
+// been read, and then examines the next row.
 func (t *Reader) isMergedSheet() bool {
-	if !t.Opt.IsMerged {
-		return false
-	}
 	if t.cols.areKnown() {
-		return t.isSheet
+		return t.base.at.exists() || (t.Opt.IsMerged && t.isSheet)
 	}
 	header := row{dialect: t.withQuoting(styleDouble)}
 	header.split(t.In.Window())
-	return t.isSheetHeader(header.fields)
+	return t.comesBack(header.fields)
 }

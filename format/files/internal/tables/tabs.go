@@ -65,6 +65,9 @@ func (t *Reader) isRefusedWithTabs() bool {
 
 	trial := NewReader(j, Origin{Kind: t.Kind, FormatGiven: t.FormatGiven, HasFormatName: t.HasFormatName, IsNamedTable: t.IsNamedTable})
 	trial.separator, trial.keepsTabs = t.separator, true
-	err := trial.Read()
+	err := trial.ReadPreamble()
+	if err == nil {
+		err = trial.Read()
+	}
 	return err != nil && !errors.Is(err, codec.ErrSampleEnd)
 }
