@@ -5,7 +5,29 @@ import (
 	"testing"
 
 	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
 )
+
+func TestDecimalCommasAreNoSeparator(t *testing.T) {
+	const balances = "Konto;Haushalt\nAnfangssaldo;1.200,50\nEndsaldo;0,50\n\n"
+	table := "id;Text;Betrag\n" + strings.Repeat("a;Einkauf;-60,00\n", 20)
+	want := strings.TrimSpace(strings.Repeat("a=-60,00 ", 20))
+	for _, c := range []struct{ header, file, want string }{
+		{"5", balances + table, want},
+		{"", balances + table, want},
+		{"", "Auszug\n" + balances + table, want},
+		{"6", "Auszug, Mai\n" + balances + table, want},
+		{"5", strings.ReplaceAll(balances+table, ";", "\t"), want},
+		{"5", strings.ReplaceAll(balances+table, ";", "|"), want},
+		{"", "Anfangssaldo;1,50\nEndsaldo;0,50\n" + table, "error: may be separated by ; or by ,"},
+
+		// Here the semicolons are text.
+		{"", "Members\nid,Betrag,tags\na,1,x;y\nb,2,x;z\nc,3,y;z\nd,4,x\n", "a=1 b=2 c=3 d=4"},
+		{"", "id,Betrag,tags;notes\na,1,x;y\nb,2,x;z\nc,3,x\n", "a=1 b=2 c=3"},
+	} {
+		filetest.CheckImport(t, files.ImportOptions{Format: files.CSV, Key: "id", Value: "Betrag", Header: c.header}, c.file, c.want)
+	}
+}
 
 func TestSeparatorOfRequestedFormat(t *testing.T) {
 	for _, c := range []struct {
