@@ -55,7 +55,7 @@ func TestNullIsMissingField(t *testing.T) {
 		`{"key_b64":null,"value":"1"}`:              `error: "key_b64" is null`,
 		`{"key":"a","value":null,"value_b64":null}`: `error: "value" is null`,
 
-		`{"rev":1,"op":"del","key":"a","value":null}`: "a=",
+		commit + `"op":"del","key":"a","value":null}`: "a=",
 		commit + `"op":null,"key":null,"value":null}`: "",
 	} {
 		filetest.CheckImport(t, files.ImportOptions{}, file, want)
@@ -66,7 +66,7 @@ func TestNullIsMissingField(t *testing.T) {
 }
 
 func TestRevAndAuthorAsData(t *testing.T) {
-	const change = `{"rev":2,"op":"set","key":"a","value":"1"}`
+	const change = `{"rev":2,"time":"2026-11-21T08:00:00.000Z","author":"ann","op":"set","key":"a","value":"1"}`
 	const ownTime = `"time":"2026-11-21T08:00:00.000Z"`
 	for _, c := range []struct{ file, want string }{
 		{`{"rev":1,"author":"ann","title":"x"}`, "rev=1 author=ann title=x"},
@@ -77,6 +77,23 @@ func TestRevAndAuthorAsData(t *testing.T) {
 		{change + `{"rev":1,"author":"ann","host":"x"}`, "a=1"},
 	} {
 		filetest.CheckImport(t, files.ImportOptions{}, c.file, c.want)
+	}
+}
+
+func TestOnlyOwnLogsDelete(t *testing.T) {
+	const ownTime, deleted, refused = `"time":"2026-11-21T08:00:00.000Z",`, "a=", `error: no field "value"`
+	for fields, want := range map[string]string{
+		ownTime + `"author":"ann",`:      deleted,
+		ownTime + `"author":"",`:         deleted,
+		ownTime + `"author_b64":"/w==",`: deleted,
+		ownTime:                          deleted,
+
+		``:                               refused,
+		`"author":"ann",`:                refused,
+		`"time":"2026-11-21T08:00:00Z",`: refused,
+		ownTime + `"user":"ann",`:        refused,
+	} {
+		filetest.CheckImport(t, files.ImportOptions{}, `{"rev":7,`+fields+`"op":"del","key":"a"}`, want)
 	}
 }
 
