@@ -34,7 +34,7 @@ import (
 type element struct {
 	name    []byte
 	value   []byte  // the value of a hash field
-	expires int64   // the expiry of a hash field, in Unix milliseconds; 0 or less means never
+	expires int64   // the expiry of a field or member, in Unix milliseconds; 0 or less means never
 	score   float64 // the score of a member of a sorted set
 }
 
@@ -51,7 +51,7 @@ type collectionEncoding struct {
 	//	r  the expiry relative to the earliest one, plus 1; 0 means none
 	parts string
 
-	hasEarliestExpiry bool // the value starts with the earliest expiry of a field, in 8 bytes
+	hasEarliestExpiry bool // the value starts with the earliest expiry of an element, in 8 bytes
 
 	// unpack splits a string that packs the parts of many elements. If it is nil, the value is a count of elements
 	// followed by their parts.
@@ -98,6 +98,10 @@ func collectionEncodingOf(code byte, isValkey bool) (e collectionEncoding, ok bo
 		e = collectionEncoding{parts: "rnv", hasEarliestExpiry: true}
 	case 25: // hash with field expiries
 		e = collectionEncoding{parts: "nve", hasEarliestExpiry: true, unpack: unpackListpack}
+	case 34: // set with member expiries
+		e = collectionEncoding{parts: "ne", hasEarliestExpiry: true, unpack: unpackListpack}
+	case 35: // set with member expiries
+		e = collectionEncoding{parts: "rn", hasEarliestExpiry: true}
 	}
 	return e, e.parts != ""
 }
@@ -125,17 +129,21 @@ func (m *redisReader) importCollection(typeName string, e collectionEncoding, ex
 		slices.SortFunc(c.elements, func(a, b element) int { return bytes.Compare(a.name, b.name) })
 	}
 
-	// Drop the hash fields that have expired. JSON cannot hold the expiries of the others, so those
-	// expiries are reported as skipped.
+	// Drop the hash fields and set members that have expired. JSON cannot hold the expiries of the
+	// others, so those expiries are reported as skipped.
+	lostExpiries := "TTLs of hash fields"
+	if typeName == "set" {
+		lostExpiries = "TTLs of set members"
+	}
 	now := time.Now().UnixMilli()
 	c.elements = slices.DeleteFunc(c.elements, func(e element) bool { return e.expires > 0 && e.expires <= now })
 	for _, e := range c.elements {
 		if e.expires > 0 {
-			m.Report.Skipped["TTLs of hash fields"]++
+			m.Report.Skipped[lostExpiries]++
 		}
 	}
 	if len(c.elements) == 0 {
-		return nil // Redis deletes a hash whose fields have all expired
+		return nil // Redis deletes a collection whose elements have all expired
 	}
 
 	m.value = m.appendCollection(m.value[:0], typeName, c.elements)

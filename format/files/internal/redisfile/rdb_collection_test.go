@@ -155,6 +155,9 @@ func TestCollectionsAsJSON(t *testing.T) {
 		{"\x18\x01h" + past + "\x02\x01\x01a\x011\x00\x01b\x012", `h={"b":"2"}`, "as JSON"},
 		{"\x18\x01h" + past + "\x01\x01\x01a\x011", "", ""},
 		{"\x18\x01h" + future + "\x01\x01\x01a\x011", `h={"a":"1"}`, "left out: TTLs of hash fields (1) (doubtful)"},
+		{"\x22\x01s" + past + "\x11......\x81a\x02\x01\x01\x81b\x02\x00\x01\xff", `s=["b"]`, "as JSON"},
+		{"\x23\x01s" + past + "\x02\x01\x01a\x00\x01b", `s=["b"]`, "as JSON"},
+		{"\x23\x01s" + future + "\x02\x01\x01b\x00\x01a", `s=["a","b"]`, "left out: TTLs of set members (1) (doubtful)"},
 	} {
 		records, said := filetest.ImportSaying(t, string(filetest.RDBFile(12, test.body)), files.ImportOptions{Format: files.RDB})
 		if got := filetest.Show(records); got != test.want || !strings.Contains(said, test.said) {

@@ -30,6 +30,10 @@ func TestRESPCommands(t *testing.T) {
 		{"MULTI\nSET a 1\nEXEC", "a=1"},
 		{"SET a 1 PXAT 1795248000123\nRENAME a b\nCOPY b c\nSET a 2", "a=2 b=1@2026-11-21T08:00:00.123Z c=1@2026-11-21T08:00:00.123Z"},
 		{"SET a 1\nMSETEX 2 a 5 b 6 PXAT 1795248000123 NX\nMSETEX 1 a 7 KEEPTTL", "a=7@2026-11-21T08:00:00.123Z b=6@2026-11-21T08:00:00.123Z"},
+		{"SET a 1\nSET a 2 IFEQ 1\nset b 3 ifne 1\nSET c 4 IFDEQ 0f\nSET d 5 IFDNE 0f", "a=2 b=3 c=4 d=5"},
+		{"SET a 1 IFEQ IFNE PXAT 1795248000123\nSET a 2 KEEPTTL IFEQ 1\nSET IFEQ IFNE IFNE NX", "IFEQ=IFNE a=2@2026-11-21T08:00:00.123Z"},
+		{"SET a GET\nSET a 2 IFEQ", "a=2"},
+		{"SET a 1\nBLESS SET a NO-EVICT", "a=1"},
 		{"GETSET a 1\nGETSET a 2\nSET b 1\nGETDEL b", "a=2"},
 	} {
 		if got := filetest.Show(filetest.LastRecords(filetest.MustImport(t, files.RESP, []byte(filetest.RESP(test.commands))))); got != test.want {
@@ -50,6 +54,8 @@ func TestRESPErrors(t *testing.T) {
 		{filetest.RESP("SET a 1 EX x"), "data: SET: value is not an integer"},
 		{filetest.RESP("SET a 1 EX 9223372036854775807"), "data: SET: invalid expire time"},
 		{filetest.RESP("SET a 1 SOON 5"), "data: SET: syntax error"},
+		{filetest.RESP("SET a 1 IFSOON 5"), "data: SET: syntax error"},
+		{filetest.RESP("SADDEX s MEMBERS 1 a"), "data: SADDEX of key \"s\": only commands on strings can be replayed"},
 		{filetest.RESP("EXPIRE k 5"), "data: EXPIRE of key \"k\": only strings"},
 		{filetest.RESP("SET a x\nINCR a"), "data: byte 27: INCR: value is not an integer"},
 		{filetest.RESP("SET a 9223372036854775807\nINCR a"), "data: byte 46: INCR: increment or decrement would overflow"},
