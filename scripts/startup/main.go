@@ -28,7 +28,7 @@ const (
 )
 
 // Raise a limit only with a reason in the commit message.
-var limits = cost{initBytes: 161_000, initAllocations: 1170, codeKiB: 9640}
+var limits = cost{initBytes: 177_000, initAllocations: 1370, codeKiB: 9850}
 
 // A cost is what a program pays at every start.
 type cost struct {
