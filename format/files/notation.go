@@ -17,6 +17,9 @@ import (
 // tables converts its cells itself, before it builds a record. The records of all other formats are
 // converted here.
 
+// IsAmount reports whether Decimal, with either mark, can convert a text.
+func IsAmount(text string) bool { return notation.IsAmount([]byte(text)) }
+
 // NeedsSurvey reports whether Survey must read the input before it is imported.
 func (o *ImportOptions) NeedsSurvey() bool { return o.Decimal != "" || o.Dates != "" }
 
@@ -40,7 +43,7 @@ func (o *ImportOptions) Survey(ctx context.Context, r io.Reader, omitted []strin
 	}
 	e := m.job.In.FileError(refusal.Reason)
 	if instead := refusal.Instead; instead.Flag != "" {
-		codec.Suggest(e, Suggestion{Text: "if " + instead.Describe(), Flags: []string{instead.Flag, instead.Value}})
+		codec.Suggest(e, Suggestion{Text: "if " + instead.Describe(), Flags: []string{instead.Flag, instead.Argument()}})
 	}
 	return e
 }
@@ -108,7 +111,7 @@ func (m *Importer) withNotations(yield func(Record, error) bool) func(Record, er
 	if m.Notations == nil || formats[m.Format].isTable() {
 		return yield
 	}
-	walker := notation.Walker{Columns: m.Notations}
+	walker := notation.Walker{Columns: m.Notations, ValueName: cmp.Or(m.Value, "value")}
 	return func(r Record, err error) bool {
 		if err != nil {
 			return yield(r, err)
@@ -116,9 +119,7 @@ func (m *Importer) withNotations(yield func(Record, error) bool) func(Record, er
 		key := walker.Key(cmp.Or(m.Key, "key"), r.Key)
 		m.job.Report.NoteConvertedKey(r.Key, key)
 		r.Key = key
-		if !r.IsNumber {
-			r.Value = walker.Value(r.Value)
-		}
+		r.Value = walker.Value(r.Value, r.IsNumber)
 		return yield(r, err)
 	}
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"fmt"
 	"slices"
 
 	"kvsh/cmd/internal/importer/datafile"
@@ -34,11 +35,14 @@ func (s *Session) CheckReading(c *cobra.Command, operands []string) error {
 			continue
 		}
 
+		// The --encoding of import overrides the global flag. The other two flags refuse a second value.
 		hasOwnFlag := own != global
-		if hasOwnFlag && !own.Changed {
-			if err := c.Flags().Set(name, global.Value.String()); err != nil {
-				return err
+		isOverridden := name == "encoding" && own.Changed
+		if hasOwnFlag && !isOverridden {
+			if err := own.Value.Set(global.Value.String()); err != nil {
+				return fmt.Errorf("--%s: %w", name, err)
 			}
+			own.Changed = true
 		}
 		if hasOwnFlag || readsFile {
 			continue

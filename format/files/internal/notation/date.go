@@ -49,6 +49,7 @@ func appendDate(dst, cell []byte, isDayFirst bool) (_ []byte, r reading) {
 	}
 	if year.digits == 2 {
 		year.value = fullYear(year.value)
+		r.guessedYear = year.value
 	}
 	if !isDate(year, month, day) {
 		return dst, reading{}
@@ -125,6 +126,10 @@ func cutSeparator(text []byte) (separator byte, rest []byte) {
 	}
 	return 0, text
 }
+
+// maxYearsAhead is how far in the future a year of two digits may fall. A later one is refused,
+// because it is as likely to be a birth in the previous century as a due date.
+const maxYearsAhead = 20
 
 // fullYear adds the century to a year, as strptime does for %y.
 func fullYear(year int) int {

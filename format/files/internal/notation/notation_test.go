@@ -80,7 +80,7 @@ func TestColumns(t *testing.T) {
 
 		{"mdy", "3/15/2026|1/2/2027|12-01-2025||n/a|2026-04-01", "2026-03-15|2027-01-02|2025-12-01||n/a|2026-04-01"},
 		{"dmy", "15.03.2026|2. 1. 2027.|29/2/2028", "2026-03-15|2027-01-02|2028-02-29"},
-		{"dmy", "15.03.68|1/2/69", "2068-03-15|1969-02-01"},
+		{"dmy", "15.03.46|1/2/69", "2046-03-15|1969-02-01"},
 		{"mdy", "3/15/2026 1:10 PM|3/15/2026, 13:10:05|3/15/2026 9 AM", "2026-03-15 13:10|2026-03-15 13:10:05|2026-03-15 09:00"},
 		{"mdy", "3/15/2026 12:05:01 a.m.|3/15/2026 12:05\u202fPM UTC|Sunday, March 15, 2026", "2026-03-15 00:05:01|2026-03-15 12:05 UTC|2026-03-15"},
 		{"dmy", "15.03.2026 9:30 Amsterdam|15.03.2026 12:30 am Schalter", "2026-03-15 09:30 Amsterdam|2026-03-15 12:30 am Schalter"},
@@ -102,6 +102,21 @@ func TestColumns(t *testing.T) {
 		}
 		if got, hasWarning := convertColumn(test.value, strings.Split(test.cells, "|")); got != want || hasWarning != wantsWarning {
 			t.Errorf("%q with %q = %q, warning: %v; want %q", test.cells, test.value, got, hasWarning, test.want)
+		}
+	}
+}
+
+func TestYearsFarAhead(t *testing.T) {
+	last := time.Now().Year() + maxYearsAhead
+	for cells, want := range map[string]string{
+		fmt.Sprintf("3/15/%02d|3/15/95", last%100):     fmt.Sprintf("%d-03-15|1995-03-15", last),
+		fmt.Sprintf("3/15/95|3/15/%02d", (last+1)%100): "refused",
+		"15-Mar-68":          "refused",
+		"3/15/2068":          "2068-03-15",
+		"03.15.68|1.2.3|2.0": "03.15.68|1.2.3|2.0",
+	} {
+		if got, _ := convertColumn("mdy", strings.Split(cells, "|")); got != want {
+			t.Errorf("%q = %q, want %q", cells, got, want)
 		}
 	}
 }
@@ -167,7 +182,11 @@ func TestLawSpellingsComeBack(t *testing.T) {
 			sign, cents := []string{"", "-"}[r.IntN(2)], fmt.Sprintf("%02d", r.IntN(100))
 			amounts, numbers = append(amounts, sign+grouped+style[1]+cents), append(numbers, sign+digits+"."+cents)
 
-			day := time.Date(1969, 1, 1+r.IntN(36_500), 0, 0, 0, 0, time.UTC)
+			span := 36_500
+			if !strings.Contains(layout[0], "2006") {
+				span = 28_000 // This ends in 2045, so no year is too far ahead.
+			}
+			day := time.Date(1969, 1, 1+r.IntN(span), 0, 0, 0, 0, time.UTC)
 			dates, days = append(dates, day.Format(layout[0])), append(days, day.Format(time.DateOnly))
 		}
 		if got, _ := convertColumn(style[1], amounts); got != strings.Join(numbers, "|") {
@@ -182,12 +201,12 @@ func TestLawSpellingsComeBack(t *testing.T) {
 func convertValues(values ...string) []string {
 	w := Walker{Columns: NewColumns(",", "dmy", nil)}
 	for _, value := range values {
-		w.Value([]byte(value))
+		w.Value([]byte(value), false)
 	}
 	w.Columns.Decide()
 	var converted []string
 	for _, value := range values {
-		converted = append(converted, string(w.Value([]byte(value))))
+		converted = append(converted, string(w.Value([]byte(value), false)))
 	}
 	return converted
 }

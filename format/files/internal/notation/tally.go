@@ -24,6 +24,7 @@ const fitsPerMisfit = 9
 // A tally counts the cells of a column that fit a notation.
 type tally struct {
 	notation      Notation
+	isNamed       bool // the user has named the column, so no cell has to show that it needs converting
 	fits, misfits int64
 
 	// These fields describe the cells that fit. The type reading defines evident, clear and signed.
@@ -33,6 +34,10 @@ type tally struct {
 	misreadCell                  []byte // an evident cell that a query would misread, such as 13.400
 	unit                         []byte // the currency or percent sign of the column, or nil
 	lacksUnit                    bool   // some cell has no unit
+
+	// These fields describe the date with the latest year among the dates that have years of two digits.
+	latestGuessedYear int
+	latestGuessedCell []byte
 
 	// These fields describe the misfits.
 	firstMisfit   []byte // the first misfit that conflicts, or else the first of all
@@ -52,6 +57,9 @@ func (t *tally) add(cell []byte, scratch *[]byte) {
 	t.fits++
 	if r.isSigned {
 		t.signed++
+	}
+	if r.guessedYear > t.latestGuessedYear {
+		t.latestGuessedYear, t.latestGuessedCell = r.guessedYear, bytes.Clone(cell)
 	}
 	t.hasEvidentCell = t.hasEvidentCell || r.isEvident
 	t.hasClearCell = t.hasClearCell || r.isClear
@@ -113,6 +121,9 @@ func (t *tally) allFit() bool { return t.fits > 0 && t.misfits == 0 }
 // needsConverting reports whether some cell that fits needs converting. (80) does beside plain
 // numbers, whereas a column of only (1) and (2) has footnotes.
 func (t *tally) needsConverting() bool {
+	if t.isNamed {
+		return t.fits > 0
+	}
 	return t.hasEvidentCell || (t.signed > 0 && t.signed < t.fits)
 }
 

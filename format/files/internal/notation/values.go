@@ -8,14 +8,15 @@ import (
 
 // In a format other than a table, the cells are the strings in the JSON values, and a column is a
 // path. The elements of an array share the path of the array. Any other value is one cell of the
-// column "value".
+// column Walker.ValueName.
 
 // maxDepth is how deep in a value strings are looked for. Each level parses its text again.
 const maxDepth = 32
 
 // A Walker passes the cells of records to their columns. It holds the buffers of one pass.
 type Walker struct {
-	Columns *Columns
+	Columns   *Columns
+	ValueName string // the field that supplies the values
 
 	path     []byte
 	key, out []byte
@@ -26,14 +27,17 @@ type Walker struct {
 // Key surveys or converts the key of a record, which comes from the named field. The result is
 // valid until the next call.
 func (w *Walker) Key(name string, key []byte) []byte {
+	w.Columns.NotePresent(name)
 	return w.visitWhole(w.Columns.Named(name, true), &w.key, key)
 }
 
-// Value surveys or converts the value of a record. The result is valid until the next call.
-func (w *Walker) Value(value []byte) []byte {
+// Value surveys or converts the value of a record. isNumber says that the input has it as a number,
+// which is in no regional notation. The result is valid until the next call.
+func (w *Walker) Value(value []byte, isNumber bool) []byte {
 	v := field.Parse(value)
-	if v.Kind != field.Object && v.Kind != field.List {
-		return w.visitWhole(w.Columns.Named("value", false), &w.out, value)
+	if !isNumber && v.Kind != field.Object && v.Kind != field.List {
+		w.Columns.NotePresent(w.ValueName)
+		return w.visitWhole(w.Columns.Named(w.ValueName, false), &w.out, value)
 	}
 
 	w.doc, w.copied, w.out = value, 0, w.out[:0]
@@ -59,6 +63,10 @@ func (w *Walker) visitWhole(c *Column, buf *[]byte, cell []byte) []byte {
 }
 
 func (w *Walker) walk(v field.Value, depth int) {
+	if len(w.Columns.named) > 0 && !w.Columns.isDecided {
+		w.surveyNamed(v)
+	}
+
 	switch {
 	case v.Kind == field.String:
 		w.visitString(v)
@@ -80,19 +88,44 @@ func (w *Walker) walk(v field.Value, depth int) {
 	}
 }
 
+// surveyNamed tells the survey what it must know about named columns, and visitString leaves out:
+// which columns exist, and whether they hold values that cannot be converted.
+func (w *Walker) surveyNamed(v field.Value) {
+	if v.Kind == field.Object {
+		return
+	}
+	if v.Kind == field.List {
+		for range v.Elements() {
+			return // Only an empty list needs noting here, because walk visits the elements.
+		}
+	}
+
+	name := w.columnName()
+	w.Columns.NotePresent(name)
+	isWord := v.Kind == field.String && !hasDigit(v.Raw)
+	isNumberAsDate := v.Kind == field.Number && w.Columns.isNamedBy(DatesFlag, name)
+	if isWord || isNumberAsDate {
+		w.Columns.Named(name, false).Observe(v.Text())
+	}
+}
+
+// columnName returns the column of the value that is being visited.
+func (w *Walker) columnName() string {
+	if len(w.path) == 0 {
+		return w.ValueName
+	}
+	return string(w.path)
+}
+
 // visitString surveys or converts a string, whose Raw is a part of w.doc.
 func (w *Walker) visitString(v field.Value) {
 	if !hasDigit(v.Raw) {
 		return
 	}
-	name := "value"
-	if len(w.path) > 0 {
-		name = string(w.path)
-	}
 
 	var buf [64]byte
 	scratch, cell := buf[:0], v.Text()
-	converted := w.visitWhole(w.Columns.Named(name, false), &scratch, cell)
+	converted := w.visitWhole(w.Columns.Named(w.columnName(), false), &scratch, cell)
 	if bytes.Equal(converted, cell) {
 		return
 	}

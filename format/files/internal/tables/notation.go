@@ -21,6 +21,7 @@ type notationPass struct {
 func (t *Reader) columnsOf(p *notationPass) []*notation.Column {
 	// A ragged table gains columns as it is read.
 	for i := column(len(p.columns)); int(i) < len(t.cols.names); i++ {
+		p.survey.NotePresent(t.cols.names[i])
 		var c *notation.Column
 		if t.isKeyColumn(i) || t.Opt.MakesObjects() || i == t.cols.value.plain || slices.Contains(t.cols.expiries, i) {
 			c = p.survey.Named(t.cols.names[i], t.isKeyColumn(i))
