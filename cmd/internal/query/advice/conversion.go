@@ -6,6 +6,7 @@ import (
 	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/search"
 	"kvsh/format/field"
+	"kvsh/format/files"
 )
 
 // This file recognizes the dates and amounts that a query cannot read, and names the flag of import
@@ -31,20 +32,6 @@ var (
 
 const monthName = `(?i:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*`
 
-// amount splits a text such as (1,200.50), 1.200,50 € or EUR 1 200 into the units before and after
-// its figure. It also matches a plain number and some IP addresses.
-var amount = search.Lazy(`^[-−+(]?(\D*?)[-\pZ]*\d+(?:[,.'’\pZ]\d{3})*(?:[.,]\d+)?[-\pZ]*(\D*?)\)?$`)
-
-// isAmount reports whether --decimal is likely to convert a text.
-func isAmount(text string) bool {
-	match := amount().FindStringSubmatch(text)
-	if match == nil {
-		return false
-	}
-	unit := match[1] + match[2]
-	return unit == "" || unit == "%" || field.IsCurrency([]byte(unit))
-}
-
 // IPAddress matches an IPv4 address, which is neither an amount nor a version.
 var IPAddress = search.Lazy(`^\d{1,3}(\.\d{1,3}){3}$`)
 
@@ -67,7 +54,7 @@ func ConversionHint(t field.Tally, source Source) string {
 		return ""
 	case slashedDate().MatchString(text), dottedDate().MatchString(text), namedDate().MatchString(text):
 		return source.flagHint("--dates mdy (3/15/2026) or --dates dmy (15/3/2026)")
-	case isAmount(text):
+	case files.IsAmount(text):
 		return source.flagHint("--decimal . (1,200.50) or --decimal , (1.200,50)")
 	case IsTimeOfDay(t):
 		return "conditions and values need the 24-hour form 09:00, or the form 9:00 AM, without a zone"

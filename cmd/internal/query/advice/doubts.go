@@ -11,6 +11,7 @@ import (
 	"kvsh/cmd/internal/query/syntax"
 	"kvsh/format"
 	"kvsh/format/field"
+	"kvsh/format/files"
 )
 
 // A field.Doubt is a reason why one comparison may not be what the user meant, such as "NA" against
@@ -252,7 +253,7 @@ func SkippedHint(name string, class field.Class, skipped field.Tally, anyRead bo
 	}
 
 	conversion := cmp.Or(ConversionHint(skipped, source), "kvsh reads numbers like 1200.5 and times like 2026-11-03")
-	if !anyRead || (class == field.NumberClass && isAmount(exampleOf(skipped))) {
+	if !anyRead || (class == field.NumberClass && files.IsAmount(exampleOf(skipped))) {
 		// Leaving out amounts such as 1,200 would drop the largest values of the field.
 		return conversion
 	}
