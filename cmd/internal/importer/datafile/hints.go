@@ -80,7 +80,7 @@ func withImportHint(err error, tried files.ImportOptions) error {
 
 	ways := inputErr.Suggestions
 	if len(ways) > 0 && suitsQuery(ways[0]) {
-		return &exit.Error{Err: err, Hint: notice.Note(ways[0].Text + ", use " + strings.Join(ways[0].Flags, " "))}
+		return &exit.Error{Err: err, Hint: notice.Note(ways[0].Text + ", use " + ways[0].Flags[0] + " " + quote.ForSh(ways[0].Flags[1]))}
 	}
 
 	hint := notice.Note("to read it with other flags, import it", suggestedImport(tried, inputErr))
