@@ -126,7 +126,7 @@ func saveSheet(t *testing.T, r *rand.Rand, exported string, g grid) string {
 	}
 	bases := map[string]string{}
 	for _, row := range table[1:] {
-		bases[row[0]] = row[len(row)-1]
+		bases[strings.TrimPrefix(row[0], "'")] = row[len(row)-1]
 	}
 
 	// A mark before every cell is the safe way to type text.

@@ -167,7 +167,7 @@ func (x *recordExport) writeFamily(ctx context.Context, file *files.Exporter, tx
 		if len(encoded) > 0 {
 			return file.WriteEncoded(encoded)
 		}
-		return file.Write(*fillRecord(record, e))
+		return listing.WithLongCellKey(file.Write(*fillRecord(record, e)), e.Key)
 	}))
 }
 

@@ -98,7 +98,7 @@ func Status(err error) int {
 	case errors.As(err, &syntax), errors.Is(err, files.ErrFormat):
 		return Usage
 	case errors.As(err, &input) && input.Err == nil, errors.Is(err, format.ErrNUL), errors.Is(err, format.ErrEnvName),
-		errors.Is(err, format.ErrEnvProgram):
+		errors.Is(err, format.ErrEnvProgram), errors.Is(err, format.ErrLongCell):
 		return BadInput
 	case errors.Is(err, charset.ErrWrongName): // in a script
 		return Usage

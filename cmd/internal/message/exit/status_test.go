@@ -75,6 +75,7 @@ func TestExitCodes(t *testing.T) {
 		{&files.InputError{Err: syscall.EIO}, 3},
 		{&files.InputError{Err: context.Canceled}, 130},
 		{format.ErrNUL, 7},
+		{format.ErrLongCell, 7},
 		{format.ErrEnvName, 7},
 		{context.DeadlineExceeded, 124},
 		{context.Canceled, 130},

@@ -5,10 +5,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"unicode/utf8"
 
+	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -133,7 +137,19 @@ func (w *rowWriter) write(e *engine.Entry, encoded []byte) error {
 	}
 	isPresent := func(i int) bool { return cells[i].(*field.Value).Kind != field.Missing }
 	w.unseen = slices.DeleteFunc(w.unseen, isPresent)
-	return w.rows.Row(cells...)
+	return WithLongCellKey(w.rows.Row(cells...), e.Key)
+}
+
+// WithLongCellKey adds the key of a row and a hint to a format.ErrLongCell. It returns any other
+// error unchanged.
+func WithLongCellKey(err error, key string) error {
+	if !errors.Is(err, format.ErrLongCell) {
+		return err
+	}
+	return &exit.Error{
+		Msg: fmt.Sprintf("export %s: %v", format.QuoteStart([]byte(key)), err), Err: err,
+		Hint: notice.Hint("leave out the column with --key and --fields, or the key with --where; --format csv has no such limit"),
+	}
 }
 
 // countFormulas counts the cells that a spreadsheet would evaluate. It is safe for concurrent use.
