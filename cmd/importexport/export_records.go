@@ -110,6 +110,7 @@ func (x *recordExport) write(ctx context.Context, tx engine.Tx, keys engine.Rang
 		Rev:       uint64(tx.Rev()),
 		Time:      tx.Now(),
 		Families:  allNeedsNames || current != "",
+		Separator: x.options.table.Separator,
 		Terminal:  isTerminal(x.s, x.out),
 		EnvPrefix: format.EnvPrefix(x.options.Prefix),
 	})

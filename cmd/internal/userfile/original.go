@@ -20,7 +20,7 @@ import (
 // exportStart matches the start of an export in the formats below.
 const exportStart = `^(` +
 	`\[\n\{["}]|\[\]\n$|` + // json
-	`(\x{feff}')?key[,\t]value|` + // csv, sheet and tsv
+	`\x{feff}?"?'?key([,\t]value|"?[^[:alnum:]]value[^[:alnum:]]expires)|` + // csv, sheet and tsv
 	`BEGIN;\n|\.bail on\n|` + // sql
 	`VERSION=3\nformat=|` + // dump
 	`\*\d\r\n|` + // resp
@@ -40,6 +40,7 @@ type Export struct {
 	Format    files.Format
 	IsTable   bool   // the fields of the values are columns
 	KeyColumn string // of a table; "" for numbered rows. It may list several fields, as in "year,id".
+	Separator byte   // as in files.ExportOptions
 }
 
 // HasOtherFormat reports whether name is a regular file that seems to be what its extension
@@ -73,7 +74,7 @@ func isExport(name string, next Export) bool {
 		return regexp.MustCompile(envExport).MatchReader(content)
 	case next.IsTable && IsDelimited(next.Format):
 		firstLine, err := content.ReadBytes('\n')
-		return err == nil && isExportedHeader(string(firstLine), next.KeyColumn)
+		return err == nil && isExportedHeader(string(firstLine), next)
 	}
 	return false
 }
@@ -92,15 +93,19 @@ func isJSONLines(content *bufio.Reader, next Export) bool {
 	return next.IsTable && isExportedRow(firstLine, next.KeyColumn)
 }
 
-// isExportedHeader reports whether a line could be the header of a CSV or TSV table with the given
-// key column. The other columns depend on the data, and may differ from one export to the next.
-func isExportedHeader(line, keyColumn string) bool {
-	if keyColumn == "" {
+// isExportedHeader reports whether a line could be the header of a CSV or TSV table with the key
+// column and the separator of next. The other columns depend on the data, and may differ from one
+// export to the next.
+func isExportedHeader(line string, next Export) bool {
+	if next.Separator != 0 {
+		line = strings.ReplaceAll(line, string(next.Separator), ",")
+	}
+	if next.KeyColumn == "" {
 		isText := !strings.ContainsFunc(line, func(r rune) bool { return r < '\t' })
 		return isText && !regexp.MustCompile(documentStart).MatchString(line)
 	}
 
-	firstField, _, _ := strings.Cut(keyColumn, ",")
+	firstField, _, _ := strings.Cut(next.KeyColumn, ",")
 	isSeparator := func(r rune) bool { return strings.ContainsRune(",\t\n", r) }
 	for cell := range strings.FieldsFuncSeq(line, isSeparator) {
 		name := strings.Trim(cell, "\ufeff\"'")

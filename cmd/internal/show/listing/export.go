@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
@@ -41,6 +40,9 @@ type TableLayout struct {
 	// Fields names the other columns, and any key columns that should not come first. If it is nil,
 	// each top-level field gets a column.
 	Fields []string
+
+	// Separator is as in files.ExportOptions.
+	Separator byte
 
 	// paths maps a column that expandAllFields has added to Fields to the path of its field, such
 	// as total to .total. A column without an element here is its own path.
@@ -78,6 +80,7 @@ func ExportTable(
 	if err != nil {
 		return 0, err
 	}
+	out.options.Separator = layout.Separator
 	if f == files.Sheet && !layout.omitsKeys() {
 		out.origin = &sheetOrigin{family: s.Settings.Family}
 		out.origin.databaseID, err = s.DB.DatabaseID(ctx)
@@ -168,7 +171,8 @@ func expandAllFields(
 	}
 	if len(named) == 1 {
 		// A * by itself asks for the default.
-		return TableLayout{Key: layout.Key}, nil
+		layout.Fields = nil
+		return layout, nil
 	}
 
 	all, err := findAllFields(ctx, s, sel, order)
@@ -283,7 +287,7 @@ func writeTable(
 
 	// A CSV or TSV file may be imported again. The guard adds quotes if import would otherwise
 	// mistake its dialect.
-	guard := files.NewTableGuard(out.w, out.format, layout.Key)
+	guard := files.NewTableGuard(out.w, out.format, layout.Separator, layout.Key)
 	out.w = guard
 	report, err := columns.writeRows(ctx, s, tx, r, out)
 	err = cmp.Or(err, guard.Close())
@@ -374,7 +378,10 @@ func NoteFormulas(s *session.Session, n int64) {
 func warnOfMisreading(s *session.Session, m *files.Misreading) {
 	advice := "; for that, export it with --format jsonl"
 	if m.Flags != nil {
-		advice = " without " + strings.Join(m.Flags, " ")
+		advice = " without"
+		for _, word := range m.Flags {
+			advice += " " + quote.ForSh(word)
+		}
 	}
 	s.Tell(notice.AlertIf(m.IsSilent, "import would not read this table back"+advice).As(notice.KindWarning))
 }

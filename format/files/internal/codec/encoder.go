@@ -9,6 +9,7 @@ type ExportOptions struct {
 	Time      time.Time // when they were read; zero to omit
 	Families  bool      // records name their column family
 	EnvPrefix string    // prefix that Env strips from variable names
+	Separator byte      // between the fields of CSV and Sheet; zero for a comma
 	Terminal  bool      // the file is for a terminal: control bytes are shown as escapes
 }
 

@@ -32,7 +32,11 @@ func NewRows(w io.Writer, mode format.Mode, o ExportOptions, isSheet bool) *Rows
 		columns = append(columns, format.Column{Name: "rev", Kind: format.Int}, format.Column{Name: "time", Kind: format.Time})
 	}
 
-	options := format.Options{Mode: mode, Header: true, Terminal: o.Terminal, CRLF: true, Sheet: isSheet, Dotenv: true, EnvPrefix: o.EnvPrefix}
+	options := format.Options{
+		Mode: mode, Header: true, Terminal: o.Terminal,
+		CRLF: true, Sheet: isSheet, Separator: o.Separator,
+		Dotenv: true, EnvPrefix: o.EnvPrefix,
+	}
 	e.rows = format.NewRows(w, options, columns...)
 	return e
 }

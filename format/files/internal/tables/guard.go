@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"slices"
 
@@ -23,7 +24,8 @@ import (
 // is the header and the rows from which import detects the dialect, and imports it as a test:
 //
 //   - If import finds the exported cells, at once or with flags that its error suggests, the guard
-//     keeps the quoting. But a CSV table of one column gets quotes if they make the flags needless.
+//     keeps the quoting. But a CSV table that has one column, or another separator than a comma,
+//     gets quotes if they make the flags needless.
 //   - Otherwise it writes the cells of CSV with more quoting; see requoter.
 //   - If that does not help either, it writes the table as in the first case, and Misreading
 //     reports the problem.
@@ -93,8 +95,11 @@ type ImportFunc func(text []byte, byName bool, flags []string, want [][]string) 
 
 // NewGuard returns a guard that writes a table of kind CSV or TSV to w. isSheet says that the table
 // is CSV for spreadsheets, which has a byte order mark and may have format.SheetMark before a cell.
-func NewGuard(w io.Writer, k Kind, isSheet bool, importOnce ImportFunc) *Guard {
-	return &Guard{w: w, dialect: exportDialect(k), isTSV: k == TSV, isSheet: isSheet, importOnce: importOnce}
+// separator is zero if the table has the usual separator of its kind.
+func NewGuard(w io.Writer, k Kind, isSheet bool, separator byte, importOnce ImportFunc) *Guard {
+	d := exportDialect(k)
+	d.separator = cmp.Or(separator, d.separator)
+	return &Guard{w: w, dialect: d, isTSV: k == TSV, isSheet: isSheet, importOnce: importOnce}
 }
 
 // Misreading describes how import would misread the table, or returns nil if the rows that were
@@ -206,7 +211,8 @@ func (g *Guard) processHead(head []byte) (text []byte, next guardPhase) {
 
 	// First try the rows as they are.
 	outcome := g.readBack(head, want)
-	mayNeedQuotes := outcome == returnsByHint && len(want[0]) == 1 && !g.isTSV
+	lacksCommas := len(want[0]) == 1 || g.dialect.separator != ','
+	mayNeedQuotes := outcome == returnsByHint && lacksCommas && !g.isTSV
 	if !outcome.isMisread() && !mayNeedQuotes {
 		return head, passing
 	}
@@ -250,8 +256,8 @@ func (g *Guard) readBack(text []byte, want [][]string) (worst Outcome) {
 // outcome. It includes flags that spell out the dialect, if they make import find the cells in
 // want.
 func (g *Guard) describeMisreading(text []byte, want [][]string, outcome Outcome) *Misreading {
-	separator := ","
-	if g.isTSV {
+	separator := string(g.dialect.separator)
+	if separator == "\t" {
 		separator = "tab"
 	}
 	flags := []string{"--separator", separator, "--quotes", g.dialect.style().name, "--header", "1"}

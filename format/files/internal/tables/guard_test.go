@@ -75,7 +75,7 @@ func TestTableGuard(t *testing.T) {
 		}
 		for _, size := range []int{4093, 1 << 20} {
 			var out strings.Builder
-			g := files.NewTableGuard(&out, c.format, "")
+			g := files.NewTableGuard(&out, c.format, 0, "")
 			for part := range slices.Chunk([]byte(c.input), size) {
 				if n, err := g.Write(part); n != len(part) || err != nil {
 					t.Fatalf("%s: Write = %d, %v", c.name, n, err)

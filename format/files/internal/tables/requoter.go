@@ -26,7 +26,14 @@ func newRequoter(d dialect, header []byte, isSheet bool) *requoter {
 		mark = []byte(codec.ByteOrderMark)
 	}
 	q := &requoter{row: row{dialect: d}, oldHeader: header}
-	q.newHeader = slices.Concat(mark, q.requote(header[len(mark):]))
+	names := q.requote(header[len(mark):])
+
+	// Split at its comma, id;"a,b" is valid CSV too, but "id";"a,b" is not.
+	end := bytes.IndexByte(names, d.separator)
+	if d.separator != ',' && end >= 0 && !bytes.HasPrefix(names, quoteMark) {
+		names = slices.Concat(quoteMark, names[:end], quoteMark, names[end:])
+	}
+	q.newHeader = slices.Concat(mark, names)
 	return q
 }
 
@@ -68,7 +75,7 @@ func (q *requoter) appendRow(dst, text []byte) []byte {
 
 // appendField appends one field, which is given as the exporter wrote it.
 func (q *requoter) appendField(dst, field []byte) []byte {
-	if !bytes.HasPrefix(field, quoteMark) && bytes.ContainsAny(field, ";|\t`") {
+	if !bytes.HasPrefix(field, quoteMark) && bytes.ContainsAny(field, ",;|\t`") {
 		dst = append(dst, '"')
 		dst = append(dst, field...)
 		return append(dst, '"')

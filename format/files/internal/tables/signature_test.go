@@ -28,7 +28,7 @@ func exportTSV(t *testing.T, key string, names []string, rows [][]string) string
 	}
 
 	var out strings.Builder
-	guard := files.NewTableGuard(&out, files.TSV, key)
+	guard := files.NewTableGuard(&out, files.TSV, 0, key)
 	w := format.NewRows(guard, format.Options{Mode: format.TSV, Header: true}, columns...)
 	for _, row := range rows {
 		var cells []any

@@ -2,10 +2,21 @@ package tables
 
 import (
 	"bufio"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"kvsh/format"
 	"kvsh/format/files/internal/codec"
 )
+
+// IsExportSeparator reports whether CSV can be exported with c between its fields. Quotes,
+// backslashes, line breaks, NUL and format.SheetMark mean something else to a reader, and a byte
+// outside ASCII is not text. A letter is rather a slip, as when sh turns \t into t.
+func IsExportSeparator(c byte) bool {
+	isAlphanumeric := unicode.IsLetter(rune(c)) || unicode.IsDigit(rune(c))
+	return c < utf8.RuneSelf && !isAlphanumeric && strings.IndexByte("\"\\\r\n\x00'", c) < 0
+}
 
 // NewCSV returns an encoder of CSV.
 func NewCSV(w *bufio.Writer, o codec.ExportOptions) codec.Encoder {
