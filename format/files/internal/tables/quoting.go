@@ -281,8 +281,12 @@ func (t *Reader) plausibleTSVDialects() (plausible []dialect) {
 			continue
 		}
 
-		// A listing can hold any text, so its quotes prove nothing.
-		isProven := s.isConclusive && (s.backslashes || !t.IsListing)
+		// A listing can hold any text, so its quotes prove nothing. Neither do the backslashes
+		// below a header in quotes, because the style backslash would leave the quotes in the names.
+		isProven := s.isConclusive && !t.IsListing
+		if s.backslashes {
+			isProven = s.isConclusive && !(t.Opt.SelectsFields() && t.hasQuotedHeader())
+		}
 		if isProven {
 			return []dialect{s.dialect}
 		}

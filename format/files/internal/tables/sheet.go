@@ -174,8 +174,9 @@ func (t *Reader) markedColumn(header [][]byte) column {
 		}
 	}
 
-	// Otherwise only a mark in the first column counts, and not in a TSV file.
-	if t.Kind != TSV && bytes.HasPrefix(header[0], []byte{format.SheetMark}) {
+	// Otherwise only a mark in the first column counts, and in a TSV file only within quotes.
+	mayBeSheet := t.Kind != TSV || bytes.HasPrefix(t.In.Window(), quoteMark)
+	if mayBeSheet && bytes.HasPrefix(header[0], []byte{format.SheetMark}) {
 		return 0
 	}
 	return noColumn
