@@ -56,6 +56,16 @@ func TestObjectsAreNotEmptyValues(t *testing.T) {
 	}
 }
 
+func TestObjectTakenForEmptyFailsAnyCommand(t *testing.T) {
+	values := slices.Concat([]string{"plain"}, slices.Repeat([]string{`{"name":"Tom"}`}, 1500), []string{`{"name":"Rex"}`})
+	for _, cores := range []int{1, 4} {
+		said := transcript(t, "value='' and name=Rex", values, cores, 30*entryWeight)
+		if !strings.Contains(said, "failure: JSON objects") || !strings.Contains(said, "refusal: JSON objects") {
+			t.Errorf("on %d cores, want a failure and a refusal\n%s", cores, said)
+		}
+	}
+}
+
 func TestNotesAboutObjects(t *testing.T) {
 	const rex = `{"name":"Rex"}`
 	for _, c := range []struct {
@@ -67,7 +77,6 @@ func TestNotesAboutObjects(t *testing.T) {
 		{"value=*Rex*", 999, []string{rex}, true},
 		{"value=*Rex*", 1000, []string{rex}, false},
 		{"value=*Rex*", 999, []string{rex, "Rex"}, false},
-		{"value='' and name=Rex", 1500, []string{rex}, true},
 		{"value=''", 1500, []string{`{"value":1}`}, false},
 	} {
 		values := slices.Concat([]string{"plain"}, slices.Repeat([]string{`{"name":"Tom"}`}, c.objects), c.last)

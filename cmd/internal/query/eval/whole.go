@@ -17,7 +17,7 @@ import (
 //	value=*Rex*  {"name":"Rex"}  no        yes
 //
 // To detect both, a Machine tests an object without that member a second time, as plain text. This
-// only leads to notes and refusals, and never changes which entries are selected. It concerns
+// only leads to notes and failures, and never changes which entries are selected. It concerns
 // the tests that apply = or like to "value" without a negation (syntax.Test.MatchesWhole).
 
 // maxSearchedObjects limits how many unselected objects are tested a second time, because the

@@ -152,6 +152,10 @@ func (t *Table) statisticsRow(pattern, name string, f *field.Summary) row {
 
 	switch numbers, times := &f.Numbers, &f.Times; {
 	case numbers.N > 0 && numbers.N >= times.N:
+		// As in the command sum, there is no result that leaves out a figure such as $90.
+		if skipped := f.Mix.Except(field.NumberClass); skipped.MayHoldNumbers() {
+			break
+		}
 		r["min"] = t.numberCell(numbers.Smallest())
 		r["median"] = t.numberCell(numbers.Median())
 		r["avg"] = t.numberCell(numbers.Average())
