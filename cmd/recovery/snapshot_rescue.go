@@ -18,7 +18,7 @@ import (
 // That data may be old, so the command still fails with cutOff, the error of the refused read.
 func rescueReplica(ctx context.Context, s *session.Session, target string, o saveOptions, cutOff error) error {
 	key := dbconn.OpenKey{Path: s.Path(), ReadOnly: true, Wait: s.Settings.EngineWait(), ReadsCutOffReplica: true}
-	store, err := s.OpenStore(key, dbconn.ToRead)
+	store, _, err := s.OpenStore(key, dbconn.ToRead)
 	if err != nil {
 		return err
 	}

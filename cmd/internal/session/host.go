@@ -50,9 +50,9 @@ func (h Host) Open(key dbconn.OpenKey, want dbconn.Access) (dbconn.Store, error)
 	if h.Origin == FromShell {
 		file, _ = os.Stat(key.Path)
 	}
-	store, err := h.OpenStore(key, want)
+	store, header, err := h.OpenStore(key, want)
 	if err == nil {
-		h.openedFile = file
+		h.openedFile, h.table = file, openedTable{store, header}
 	}
 	return store, err
 }

@@ -145,6 +145,14 @@ func Convert(ctx context.Context, path string, o Options) (*importer.Snapshot, e
 	if o.NeedsKey || o.Use == UsesSettings {
 		snapshot.ExpectExtraColumns()
 	}
+
+	// The only line of a file may be a record, but a query that names one of its cells as a field
+	// confirms that it is the header. A night without rows then needs no warning.
+	if snapshot.IsEmpty && snapshot.Columns != nil && o.query().expectsTable(path, snapshot.Columns) {
+		for i := range snapshot.Notices {
+			snapshot.Notices[i].Level = notice.LevelNote
+		}
+	}
 	return snapshot, nil
 }
 
@@ -221,18 +229,7 @@ func convertKeyless(ctx context.Context, path string, o Options) (*importer.Snap
 	if err != nil {
 		return convertRefused(ctx, o.numberedImport(path), o, err)
 	}
-	if !numbered.IsEmpty {
-		return numbered, nil
-	}
-	numbered.Close()
-
-	// The only line was taken for a header, but may be a record. Read it without MayNumber, so that
-	// the refusal suggests the right flags.
-	plain, err := convertFile(ctx, o.plainImport(path))
-	if err != nil {
-		return convertRefused(ctx, o.plainImport(path), o, err)
-	}
-	return plain, nil
+	return numbered, nil
 }
 
 // convertRefused tries the remaining ways to read a file, after reading it with the options in

@@ -195,6 +195,9 @@ type Side struct {
 	Input        io.Reader    // the content of Path, if its name does not say that it is a data file
 	Format       files.Format // the format of Input, if it is known
 	ComparedWith string       // the other operand, whose format Input may have
+
+	// OnTable, if it is not nil, is called with the header when Path has been opened as a table.
+	OnTable func(session.Header)
 }
 
 // ParseSide parses an operand of diff: a revision, a time, an age or a path.
@@ -234,7 +237,7 @@ func ViewSides(ctx context.Context, s *session.Session, sides []Side, fn func(fr
 	case 0:
 		return viewLastCommit(ctx, s, fn)
 	case 1:
-		sides = append(sides, Side{Key: sides[0].Key, AsMap: sides[0].AsMap})
+		sides = append(sides, Side{Key: sides[0].Key, AsMap: sides[0].AsMap, OnTable: sides[0].OnTable})
 	}
 	return ViewSide(ctx, s, sides[0], func(from engine.Tx) error {
 		return ViewSide(ctx, s, sides[1], func(to engine.Tx) error { return fn(from, to) })
@@ -263,7 +266,7 @@ func ViewSide(ctx context.Context, s *session.Session, side Side, fn func(engine
 		Key: side.Key, NeedsKey: true, AsMap: side.AsMap, Family: s.Settings.Family,
 		Input: side.Input, Format: side.Format, ComparedWith: side.ComparedWith, Reading: s.Settings.Reading,
 	}
-	store, err := s.OpenStore(key, dbconn.ToRead)
+	store, header, err := s.OpenStore(key, dbconn.ToRead)
 	if errors.Is(err, engine.ErrDamaged) {
 		return &exit.Error{Err: err, DB: key.Path}
 	}
@@ -275,6 +278,9 @@ func ViewSide(ctx context.Context, s *session.Session, side Side, fn func(engine
 	}
 	defer func() { err = exit.Outcome(err, store.Close()) }()
 
+	if header != nil && side.OnTable != nil {
+		side.OnTable(header)
+	}
 	err = store.View(ctx, fn)
 	if isDamageOf(ctx, s, key.Path, err) {
 		return &exit.Error{Err: err, DB: key.Path}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
@@ -52,6 +53,12 @@ type TableLayout struct {
 func (t TableLayout) omitsKeys() bool   { return t.Key == "" }
 func (t TableLayout) namesFields() bool { return t.Fields != nil }
 
+// valueFields returns the elements of t.Fields that name fields of the values, and not the key.
+func (t TableLayout) valueFields() []string {
+	keyNames := append(strings.Split(t.Key, ","), t.Key, field.Key)
+	return slices.DeleteFunc(slices.Clone(t.Fields), func(name string) bool { return slices.Contains(keyNames, name) })
+}
+
 // A rowStyle says whether the rows of an export share their columns.
 type rowStyle int
 
@@ -72,6 +79,7 @@ func ExportTable(
 	ctx context.Context, s *session.Session, sel *query.Selector, order *Order, layout TableLayout,
 	f files.Format, w io.Writer, check ExportCheck,
 ) (int64, error) {
+	query.NameFields(s, layout.valueFields()...)
 	layout, err := expandAllFields(ctx, s, sel, order, layout)
 	if err != nil {
 		return 0, err

@@ -56,7 +56,7 @@ func keyProperty(name string) string {
 // a table export gives to the column of the keys, or "".
 func (o *Order) ResolveKeyProperties(ctx context.Context, s *session.Session, sel *query.Selector, keyColumn string) error {
 	for _, f := range o.fields {
-		query.NameFields(s, f.name)
+		query.NamePossibleFields(s, f.name) // checkColumns follows once their meaning is known.
 	}
 
 	for i, f := range o.fields {

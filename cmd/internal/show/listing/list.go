@@ -81,7 +81,7 @@ func BindFields(c *cobra.Command, names *[]string, usage string) {
 // sorts the rows, and output for people also shows the sort fields.
 func ListFields(ctx context.Context, s *session.Session, sel *query.Selector, columns Columns, order Order) error {
 	l := &fieldListing{s: s, sel: sel, order: &order, names: columns.names()}
-	query.NameFields(s, l.names...)
+	query.NameFields(s, columns.Fields...)
 	l.dropRepeatedKeyColumn()
 	repeatsValue := columns.Value && slices.Contains(columns.Fields, field.Whole)
 	if repeatsValue && s.Options().NamesCells() {

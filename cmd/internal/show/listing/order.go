@@ -159,6 +159,10 @@ func (t sortedTx) Scan(engine.Range) iter.Seq2[engine.Entry, error] { return t.e
 // sort reads the entries in a range and returns them in this order. They are borrowed from tx.
 // It fails if that order is probably not what the user expects.
 func (o *Order) sort(ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range) (iter.Seq2[engine.Entry, error], error) {
+	if err := o.checkColumns(s.Header()); err != nil {
+		return nil, err
+	}
+
 	o.Close()
 	run := newSortRun(s, tx, r, o)
 	entries, err := run.sort(ctx)
@@ -167,6 +171,19 @@ func (o *Order) sort(ctx context.Context, s *session.Session, tx engine.Tx, r en
 		return nil, err
 	}
 	return entries, o.findings.check()
+}
+
+// checkColumns returns an error if a table has no column for a field of the order. The parts of an
+// argument such as "City, State" need no columns if the whole argument is one.
+func (o *Order) checkColumns(header session.Header) error {
+	var names []string
+	for _, f := range o.fields {
+		isField := !f.isWholeArgument && !isKeyProperty(f.name)
+		if isField && !header.Has(f.argument) {
+			names = append(names, f.name)
+		}
+	}
+	return header.Check(names...)
 }
 
 // WarnOfMixedValues prints the notes about the latest sort.
