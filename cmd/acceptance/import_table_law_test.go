@@ -3,13 +3,16 @@ package acceptance
 import (
 	"encoding/csv"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
+	"kvsh/cmd"
 	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/scripts/search"
@@ -271,4 +274,25 @@ func checkRound(t *testing.T, l *lawSession, e *sheetEditor, file string, base g
 		}
 	}
 	clear(e.unmerged)
+}
+
+// A first import is no upsert. If another process adds one of its keys meanwhile, it starts over.
+func TestFirstImportKeepsTheFieldsOfANewcomer(t *testing.T) {
+	t.Chdir(t.TempDir())
+	succeed(t, "a.kv", "init")
+
+	// The rival writes long after the import has read its header.
+	last := &lineByLine{lines: []string{"k,x\n"}}
+	last.onRead = func(delivered int) {
+		if delivered == 0 {
+			succeed(t, "a.kv", "set", "k", `{"theirs":1}`)
+		}
+	}
+	in := io.MultiReader(strings.NewReader("id,ours\n"+strings.Repeat("padding,x\n", 200_000)), last)
+
+	var errs strings.Builder
+	code := cmd.Run(t.Context(), strings.Fields("-q a.kv import --key id"), terminal.Streams{In: in, Out: io.Discard, Err: &errs, LookupEnv: noVariables})
+	if got, want := succeed(t, "a.kv", "get", "k"), `{"theirs":1,"ours":"x"}`; code != 0 || got != want {
+		t.Errorf("import = %d, %q, and left %s, want %s", code, &errs, got, want)
+	}
 }

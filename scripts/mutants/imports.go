@@ -39,7 +39,7 @@ var importMutants = []mutant{
 	},
 	{
 		name: "import: a pipe that loses data fails", promise: "a loss has an error status", file: "cmd/internal/importer/loss.go",
-		old: "in.pipedLoss = lost", new: "_ = lost",
+		old: "in.loss = lost", new: "_ = lost",
 		tests: "^TestScripts$/^import_first$",
 	},
 	{
@@ -58,8 +58,8 @@ var importMutants = []mutant{
 		tests: "^TestScripts$/^import_mirror$",
 	},
 	{
-		name: "import: --omit refuses a near miss", promise: "a misspelled field is not stored", file: "cmd/internal/importer/omit.go",
-		old: "if slices.Contains(o.isInValue, false) {", new: "if false {",
+		name: "import: --omit refuses another letter case", promise: "a misspelled field is not stored", file: "cmd/internal/importer/omit.go",
+		old: "&& hasInAnyCase(rest, path) {", new: "&& false {",
 		tests: "^TestScripts$/^import_omit_typo$",
 	},
 	{
@@ -68,14 +68,14 @@ var importMutants = []mutant{
 		tests: "^TestScripts$/^import_omit_typo$",
 	},
 	{
-		name: "import: a narrow table strips no record", promise: "stored fields survive", file: "cmd/importexport/import_load.go",
-		old: "if l.guardsFields() {", new: "if false {",
-		tests: "^TestScripts$/^import_narrow$",
+		name: "import: a narrow table strips no record", promise: "stored fields survive", file: "cmd/importexport/import_merge.go",
+		old: "o.IsUpsert = l.records.HasCells() &&", new: "o.IsUpsert = false &&",
+		tests: "^TestLawTableChangesOnlyItsEdits$",
 	},
 	{
-		name: "import: a narrow table strips no record in a transaction", promise: "stored fields survive", file: "cmd/importexport/import_load.go",
-		old: "if l.s.DB.InTx() && l.guardsFields() {", new: "if false {",
-		tests: "^TestScripts$/^import_narrow$",
+		name: "import: a first import checks its range at the commit", promise: "stored fields survive", file: "cmd/importexport/import_load.go",
+		old: "if l.o.expectsNoKeys {", new: "if false {",
+		tests: "^TestFirstImportKeepsTheFieldsOfANewcomer$",
 	},
 	{
 		name: "import: --add-prefix doubles no prefix", promise: "an export is not stored a second time", file: "cmd/internal/importer/input.go",
@@ -83,8 +83,8 @@ var importMutants = []mutant{
 		tests: "^TestScripts$/^import_prefix$",
 	},
 	{
-		name: "import: --omit refuses a similar field in a file", promise: "a misspelled field is not stored", file: "cmd/internal/importer/input.go",
-		old: "if !in.o.IsFile || hasCommitted {", new: "if true || hasCommitted {",
+		name: "import: --omit refuses a field that no record has", promise: "a misspelled field is not stored", file: "cmd/internal/importer/omit.go",
+		old: "if isLeftOut || isOptional(path)", new: "if true || isLeftOut || isOptional(path)",
 		tests: "^TestScripts$/^import_omit_typo$",
 	},
 	{

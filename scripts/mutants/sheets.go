@@ -4,7 +4,7 @@ package main
 var sheetMutants = []mutant{
 	{
 		name: "sheet: an unedited cell is left alone", promise: "a sheet reverts no newer change", file: "cmd/internal/importer/merge_sheet.go",
-		old: "case row.isUnedited(c):", new: "case false:",
+		old: "case !wasMerged && row.isUnedited(c):", new: "case false:",
 		tests: "^TestLawUneditedSheetChangesNothing$",
 	},
 	{
@@ -14,8 +14,18 @@ var sheetMutants = []mutant{
 	},
 	{
 		name: "sheet: a deleted record stays deleted", promise: "a sheet revives no record", file: "cmd/internal/importer/merge_sheet.go",
-		old: "if row.origin == rowAdded || row.origin == rowCopied {", new: "if true {",
+		old: "isNew := row.origin == rowAdded ||", new: "isNew := true || row.origin == rowAdded ||",
 		tests: "^TestLawSheetComesBack$",
+	},
+	{
+		name: "sheet: a later round finds its marks", promise: "a cell that is changed back is not ignored", file: "cmd/internal/importer/merge_rounds.go",
+		old: "r.continued[m.series] = true", new: "",
+		tests: "^TestLawSheetRounds$",
+	},
+	{
+		name: "sheet: a mark belongs to one copy", promise: "two people can edit one sheet", file: "cmd/internal/importer/merge_rounds.go",
+		old: "m.place == place && r.continued[m.series]", new: "m.place == place",
+		tests: "^TestLawSheetRounds$",
 	},
 	{
 		name: "sheet: another database has not deleted the rows", promise: "a merge drops no row", file: "cmd/internal/importer/merge_sheet.go",

@@ -27,7 +27,10 @@ import (
 const namespaceSeparators = ":/"
 
 // namespaceOf returns a key up to and including its last separator.
-func namespaceOf(key string) string { return key[:strings.LastIndexAny(key, namespaceSeparators)+1] }
+// It runs for each row, and strings.LastIndexAny would take a tenth of the time of an upsert.
+func namespaceOf(key string) string {
+	return key[:max(strings.LastIndexByte(key, ':'), strings.LastIndexByte(key, '/'))+1]
+}
 
 // maxNamespaces limits the memory of a schema. Rows in any further namespace get the overall types.
 const maxNamespaces = 1000
