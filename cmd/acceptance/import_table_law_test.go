@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -281,17 +282,24 @@ func TestFirstImportKeepsTheFieldsOfANewcomer(t *testing.T) {
 	t.Chdir(t.TempDir())
 	succeed(t, "a.kv", "init")
 
-	// The rival writes long after the import has read its header.
-	last := &lineByLine{lines: []string{"k,x\n"}}
-	last.onRead = func(delivered int) {
-		if delivered == 0 {
-			succeed(t, "a.kv", "set", "k", `{"theirs":1}`)
-		}
+	in, feed, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
 	}
-	in := io.MultiReader(strings.NewReader("id,ours\n"+strings.Repeat("padding,x\n", 200_000)), last)
-
+	defer in.Close()
 	var errs strings.Builder
-	code := cmd.Run(t.Context(), strings.Fields("-q a.kv import --key id"), terminal.Streams{In: in, Out: io.Discard, Err: &errs, LookupEnv: noVariables})
+	status := make(chan int)
+	go func() {
+		status <- cmd.Run(t.Context(), strings.Fields("-q a.kv import --key id"), terminal.Streams{In: in, Out: io.Discard, Err: &errs, LookupEnv: noVariables})
+	}()
+
+	// No buffer holds all the padding, so the import has read its header when this write returns.
+	fmt.Fprint(feed, "id,ours\n", strings.Repeat("padding,x\n", 800_000))
+	succeed(t, "a.kv", "set", "k", `{"theirs":1}`)
+	fmt.Fprint(feed, "k,x\n")
+	feed.Close()
+
+	code := <-status
 	if got, want := succeed(t, "a.kv", "get", "k"), `{"theirs":1,"ours":"x"}`; code != 0 || got != want {
 		t.Errorf("import = %d, %q, and left %s, want %s", code, &errs, got, want)
 	}

@@ -3,21 +3,21 @@ package query
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"strings"
 
 	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/advice"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
-	"kvsh/engine/history"
 	"kvsh/format/field"
 )
 
 // import --key ticket moves that column out of the records, so ticket>10 would match nothing. The
 // import therefore leaves a note in keyColumnsFamily, and a query fails if it names such a column:
 //
-//	key    the history.ConflictHash of the column family and the name in lower case, and then random
-//	       text, so that two imports never write the same key
+//	key    the column family and the name in lower case, both in quotes, and then random text, so
+//	       that two imports do not write the same key
 //	value  the namespace of the imported keys
 //
 // Other kinds of records may have an optional field of the same name, so a note applies only to a
@@ -36,7 +36,7 @@ func namespaceOf(key string) string {
 
 // notesOn returns the range of the notes on a column of the session's column family.
 func notesOn(s *session.Session, column string) engine.Range {
-	return engine.Range{Prefix: history.ConflictHash(s.Settings.Family, strings.ToLower(column))}
+	return engine.Range{Prefix: fmt.Sprintf("%q %q ", s.Settings.Family, strings.ToLower(column))}
 }
 
 // NoteKeyColumn returns the write that notes from which column an import has made a key. It returns
