@@ -23,9 +23,9 @@ import (
 //
 // An import is the first one if no stored key starts with Options.AddPrefix. A later import belongs
 // to a running job, whose flags have worked before, and a refusal would cost it a day's input. It
-// gets only a warning (see findings.go) for a further column, or for repeats under a rule that the
-// user has chosen. A pipe is never refused, because it cannot be read again, and batches have been
-// committed before the loss is known.
+// gets only a warning (see findings.go) for a further column. A pipe is never refused, because it
+// cannot be read again, and batches have been committed before the loss is known. Repeats that are
+// stored under a rule of --on-conflict get only a warning too.
 
 // A loss describes a part of the input that is not stored.
 type loss struct {
@@ -55,10 +55,10 @@ func (in *Input) checkLosses() error {
 	switch {
 	case isFirst && in.o.IsFile:
 		return in.refusal(in.name()+": the import would lose data, because "+lost.cause, lost.ways)
-	case isFirst:
-		in.loss = lost
-	case !in.o.HasRule && !isStream:
+	case rows != nil && !in.o.HasRule && !isStream:
 		in.loss = rows
+	case isFirst:
+		in.loss = in.lostColumns()
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (in *Input) lostRows() *loss {
 
 	const joinFields = "to keep every record, join several fields with --key A,B"
 	accept := files.Suggestion{Text: "to keep only the last record of each key", Flags: []string{"--on-conflict", "replace"}}
-	if o.IsUpsert && !o.Secret && in.hasStoredKey(engine.Range{Prefix: o.AddPrefix}) {
+	if o.IsUpsert && !o.Secret {
 		accept.Flags[1] = "merge" // The stored records must keep their other fields.
 	}
 	switch {

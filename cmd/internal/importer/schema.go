@@ -145,37 +145,42 @@ func (s *schema) isDotted(column int) bool { return s.dotted[column] != nil }
 // sampleSize is how many records a sample reads on each side of the first key of a table.
 const sampleSize = 100
 
-// sample reads the records near a key. It fails if they lack a column, but have a field that differs
-// from it only in letter case: a query for either name would miss the other records.
-func (s *schema) sample(tx engine.Tx, key string) error {
-	var fields []string
+// sample reads the records near a key, and returns the names of their fields.
+func (s *schema) sample(tx engine.Tx, key string) (fields []string, _ error) {
 	note := func(record []byte) {
 		eachMember(record, func(name string, _ field.Value) { fields = append(fields, name) })
 	}
 	for _, r := range []engine.Range{{From: key}, {To: key, Reverse: true}} {
 		r.Limit = sampleSize
 		if err := s.read(tx, r, note); err != nil {
-			return err
+			return nil, err
 		}
 	}
 
-	unknown := map[string]string{} // the columns that no record has, by their names in lower case
-	for i, name := range s.names {
-		if !s.isStored[i] {
-			unknown[strings.ToLower(name)] = name
-		}
+	for i := range s.names {
 		isText := func(kinds []columnKinds) bool { return cmp.Or(kinds[i].asName, field.String) == field.String }
 		s.isAllText = s.isAllText && isText(s.overall) && !s.isPath(i)
 		for _, kinds := range s.byNamespace {
 			s.isAllText = s.isAllText && isText(kinds)
 		}
 	}
+	return fields, nil
+}
 
+// checkLetterCase fails if no record of the sample has a column, but one of their fields differs from
+// it only in letter case. A query for either name would miss the other records.
+func (s *schema) checkLetterCase(fields []string) error {
+	unknown := map[string]string{} // the columns that no record has, by their names in lower case
+	for i, name := range s.names {
+		if !s.isStored[i] {
+			unknown[strings.ToLower(name)] = name
+		}
+	}
 	for _, name := range fields {
 		column, isUnknown := unknown[strings.ToLower(name)]
 		if isUnknown && !slices.Contains(s.names, name) {
 			return exit.Refusedf("the table has the column %s, but the stored records call that field %s", quote.Word(column), quote.Word(name)).
-				WithHint("rename the column in the header; to replace whole records with the rows instead, use --on-conflict replace")
+				WithHint("rename the column in the header; --on-conflict merge would add it as another field")
 		}
 	}
 	return nil
