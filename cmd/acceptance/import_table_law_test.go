@@ -1,19 +1,17 @@
 package acceptance
 
 import (
+	"context"
 	"encoding/csv"
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
-	"kvsh/cmd"
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/message/exit"
-	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/scripts/search"
@@ -277,30 +275,31 @@ func checkRound(t *testing.T, l *lawSession, e *sheetEditor, file string, base g
 	clear(e.unmerged)
 }
 
-// A first import is no upsert. If another process adds one of its keys meanwhile, it starts over.
+// A storeWithLateWriter calls write just before each load.
+type storeWithLateWriter struct {
+	rivalStore
+	write func()
+}
+
+func (s *storeWithLateWriter) LoadWith(ctx context.Context, writes dbconn.Writes, o engine.LoadOptions) (engine.LoadResult, error) {
+	s.write()
+	return s.Store.LoadWith(ctx, writes, o)
+}
+
+// The first import of a file is no upsert. If another process adds one of its keys meanwhile, it
+// starts over.
 func TestFirstImportKeepsTheFieldsOfANewcomer(t *testing.T) {
-	t.Chdir(t.TempDir())
-	succeed(t, "a.kv", "init")
-
-	in, feed, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
+	l := sessionWithPairs(t, pairsByKey{"other": "1"})
+	store := l.s.DB.Reader().(dbconn.Store)
+	addKey := func() {
+		if err := store.Update(t.Context(), func(tx engine.Tx) error { return tx.Set("p:k", []byte(`{"theirs":1}`)) }); err != nil {
+			t.Error(err)
+		}
 	}
-	defer in.Close()
-	var errs strings.Builder
-	status := make(chan int)
-	go func() {
-		status <- cmd.Run(t.Context(), strings.Fields("-q a.kv import --key id"), terminal.Streams{In: in, Out: io.Discard, Err: &errs, LookupEnv: noVariables})
-	}()
+	useStore(t, l.s, &storeWithLateWriter{rivalStore{Store: store, rival: func(engine.Tx) error { return nil }}, addKey})
 
-	// No buffer holds all the padding, so the import has read its header when this write returns.
-	fmt.Fprint(feed, "id,ours\n", strings.Repeat("padding,x\n", 800_000))
-	succeed(t, "a.kv", "set", "k", `{"theirs":1}`)
-	fmt.Fprint(feed, "k,x\n")
-	feed.Close()
-
-	code := <-status
-	if got, want := succeed(t, "a.kv", "get", "k"), `{"theirs":1,"ours":"x"}`; code != 0 || got != want {
-		t.Errorf("import = %d, %q, and left %s, want %s", code, &errs, got, want)
+	_, err := l.importText("t.csv", "id,ours\nk,x\n", "--key id --add-prefix p:")
+	if got, want := l.pairs()["p:k"], `{"theirs":1,"ours":"x"}`; err != nil || got != want {
+		t.Errorf("import = %v, and left %s, want %s", err, got, want)
 	}
 }

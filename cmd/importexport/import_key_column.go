@@ -6,13 +6,15 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/query"
 	"kvsh/engine"
+	"kvsh/engine/remote"
 )
 
 // A keyColumnNote adds the name of the --key column to the commit of an import, for the queries that
 // later use that name; see query.NoteKeyColumn.
 type keyColumnNote struct {
-	l     *fileLoader
-	write *engine.Write // nil if the commit gets no note
+	l       *fileLoader
+	write   *engine.Write // nil if the commit gets no note
+	isAdded bool          // addTo has yielded write
 }
 
 // watch yields the writes of the input unchanged, and decides on the note at the first of them. An
@@ -24,12 +26,15 @@ func (n *keyColumnNote) watch(ctx context.Context, writes dbconn.Writes) dbconn.
 		return writes
 	}
 	return func(yield func(engine.Write, error) bool) {
-		isFirst := true
+		count := 0
 		for w, err := range writes {
-			if isFirst && err == nil && !l.hasKey(w.Family, engine.Range{From: w.Key, To: w.Key + "\x00"}) {
-				n.write = query.NoteKeyColumn(ctx, l.s, l.o.Key, w.Key)
+			count++
+			if count == 1 && err == nil && !l.hasKey(w.Family, engine.Range{From: w.Key, To: w.Key + "\x00"}) {
+				n.write = query.NoteKeyColumn(ctx, l.s, l.o.Key, l.o.AddPrefix, w)
 			}
-			isFirst = false
+			if l.o.IsOnServer && count == remote.MaxTxKeys {
+				n.write = nil // The note must not be the key that is one too many.
+			}
 			if !yield(w, err) {
 				return
 			}
@@ -37,28 +42,27 @@ func (n *keyColumnNote) watch(ctx context.Context, writes dbconn.Writes) dbconn.
 	}
 }
 
-// addTo returns the writes with the note among them, unless there are none. If they are sorted, they
-// stay sorted.
+// addTo returns the writes with the note among them, unless there are none. A local commit may
+// rely on their order, which the note keeps.
 func (n *keyColumnNote) addTo(writes dbconn.Writes) dbconn.Writes {
 	return func(yield func(engine.Write, error) bool) {
-		var pending *engine.Write
-		isFirst := true
+		hasWrites := false
+		n.isAdded = false
 		for w, err := range writes {
-			if isFirst {
-				pending, isFirst = n.write, false
-			}
-			if pending != nil && w.Family > pending.Family {
-				if !yield(*pending, nil) {
+			hasWrites = true
+			if n.write != nil && !n.isAdded && !n.l.o.IsOnServer && w.Family > n.write.Family {
+				n.isAdded = true
+				if !yield(*n.write, nil) {
 					return
 				}
-				pending = nil
 			}
 			if !yield(w, err) || err != nil {
 				return
 			}
 		}
-		if pending != nil {
-			yield(*pending, nil)
+		if n.write != nil && !n.isAdded && hasWrites {
+			n.isAdded = true
+			yield(*n.write, nil)
 		}
 	}
 }

@@ -88,3 +88,6 @@ type BeginError struct{ Err error }
 func (e BeginError) Error() string { return e.Err.Error() }
 
 func (e BeginError) Unwrap() error { return e.Err }
+
+// MaxTxKeys is how many keys one transaction on a server can write.
+const MaxTxKeys = 100_000

@@ -31,6 +31,9 @@ func (o *ImportOptions) Survey(ctx context.Context, r io.Reader, omitted []strin
 	if err != nil {
 		return err
 	}
+	if base := m.Sheet().FirstBase; base != nil && base.IsFrom(o.MergesSheetsOf) {
+		m.SetMerged()
+	}
 	for _, err := range m.Records() {
 		if err != nil && !errors.Is(err, codec.ErrSampleEnd) {
 			return err

@@ -24,8 +24,8 @@ import (
 // An import is the first one if no stored key starts with Options.AddPrefix. A later import belongs
 // to a running job, whose flags have worked before, and a refusal would cost it a day's input. It
 // gets only a warning (see findings.go) for a further column. A pipe is never refused, because it
-// cannot be read again, and batches have been committed before the loss is known. Repeats that are
-// stored under a rule of --on-conflict get only a warning too.
+// cannot be read again, and batches have been committed before the loss is known. With a rule of
+// --on-conflict, repeats fail no import.
 
 // A loss describes a part of the input that is not stored.
 type loss struct {
@@ -43,32 +43,24 @@ func (in *Input) checkLosses() error {
 	}
 
 	isFirst := in.o.Batch == 0 && !in.hasStoredKey(engine.Range{Prefix: in.o.AddPrefix})
-	// A running feed may find its range empty, as after a quiet night, or when a worker has drained
-	// it. A lone repeat is then more likely a correction than a sign of the wrong key.
-	isLoneRepeat := in.repeats.count == 1 && in.lostColumns() == nil
-	if isFirst && in.o.Delete && isLoneRepeat && in.o.HasCommits() {
-		isFirst = false
-	}
-
-	// In a live stream of JSON, a repeated key is an update.
-	isStream := in.o.IsLive && in.records.Format == files.JSONL
 	switch {
-	case isFirst && in.o.IsFile:
-		return in.refusal(in.name()+": the import would lose data, because "+lost.cause, lost.ways)
-	case rows != nil && !in.o.HasRule && !isStream:
+	case !isFirst:
 		in.loss = rows
-	case isFirst:
-		in.loss = in.lostColumns()
+	case in.o.IsFile:
+		return in.refusal(in.name()+": the import would lose data, because "+lost.cause, lost.ways)
+	default:
+		in.loss = lost
 	}
 	return nil
 }
 
 // lostRows returns the loss of the rows that others replace, or nil. In a file of settings, a later
-// line is meant to override an earlier one, so that is no loss.
+// line is meant to override an earlier one, so that is no loss. Neither is an update in a live stream.
 func (in *Input) lostRows() *loss {
 	o, r := &in.o, in.repeats
 	hasRows := in.records.HasRows() || in.mergesFamilies
-	if !r.losesData() || !hasRows || o.ExpectsRepeats {
+	isStream := o.IsLive && in.records.Format == files.JSONL
+	if !r.losesData() || !hasRows || isStream || o.HasRule {
 		return nil
 	}
 
@@ -79,7 +71,7 @@ func (in *Input) lostRows() *loss {
 
 	const joinFields = "to keep every record, join several fields with --key A,B"
 	accept := files.Suggestion{Text: "to keep only the last record of each key", Flags: []string{"--on-conflict", "replace"}}
-	if o.IsUpsert && !o.Secret {
+	if in.records.HasCells() && !o.Delete && !o.Secret {
 		accept.Flags[1] = "merge" // The stored records must keep their other fields.
 	}
 	switch {

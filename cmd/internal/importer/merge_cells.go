@@ -11,6 +11,7 @@ import (
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/field"
+	"kvsh/format/files"
 )
 
 // This file merges a row of a table, such as a CSV file, into a stored JSON object. Cells have no
@@ -198,7 +199,11 @@ func (m *merger) assignCell(key []byte, cell field.Value, dest destination) erro
 	if !fits {
 		name := quote.Word(m.table.columns[dest.column])
 		text := fmt.Sprintf("field %s: %s is not %s", name, format.QuoteStart(cell.Text()), dest.old.Kind.Describe())
-		return &exit.Error{Code: exit.BadInput, Msg: text}
+		misfit := &exit.Error{Code: exit.BadInput, Msg: text}
+		if dest.old.Kind == field.Number && files.IsAmount(string(cell.Text())) {
+			return misfit.WithHint("--decimal . (1,200.50) or --decimal , (1.200,50) converts such a cell")
+		}
+		return misfit
 	}
 	m.assign(dest, value)
 	return nil

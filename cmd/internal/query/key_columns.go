@@ -3,7 +3,9 @@ package query
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"kvsh/cmd/internal/message/quote"
@@ -18,20 +20,41 @@ import (
 //
 //	key    the column family and the name in lower case, both in quotes, and then random text, so
 //	       that two imports do not write the same key
-//	value  the namespace of the imported keys
+//	value  a keyColumnNote, as JSON
 //
-// Other kinds of records may have an optional field of the same name, so a note applies only to a
-// query whose range has a key in that namespace.
+// Other records may have an optional field of the same name, and the import may have been undone. So
+// a note applies only if the range of the query has a record like the imported ones.
 const keyColumnsFamily = ".keycolumns"
 
-// namespaceOf returns a key up to and including its first separator, such as user: for user:7. It
-// returns "" if there is none, or if that part has a digit and so belongs to a single record.
-func namespaceOf(key string) string {
-	namespace := key[:strings.IndexAny(key, Separators)+1]
-	if strings.ContainsAny(namespace, "0123456789") {
-		return ""
+// A keyColumnNote describes the records of an import by its first one.
+type keyColumnNote struct {
+	Prefix []byte   `json:"prefix"` // the text of --add-prefix
+	Fields []string `json:"fields"`
+}
+
+func fieldsOf(value []byte) (names []string) {
+	field.Members(value, func(quoted, _ []byte) {
+		names = append(names, string(field.Value{Kind: field.String, Raw: quoted}.Text()))
+	})
+	return names
+}
+
+// describes reports whether a record has the prefix and all the fields of the note.
+func (n *keyColumnNote) describes(key string, value []byte) bool {
+	names := fieldsOf(value)
+	isMissing := func(name string) bool { return !slices.Contains(names, name) }
+	return strings.HasPrefix(key, string(n.Prefix)) && !slices.ContainsFunc(n.Fields, isMissing)
+}
+
+// keyColumnNotes returns the notes on a column, except any that cannot be read.
+func keyColumnNotes(s *session.Session, tx engine.Tx, column string) (notes []keyColumnNote) {
+	for e, err := range tx.In(keyColumnsFamily).Scan(notesOn(s, column)) {
+		var note keyColumnNote
+		if err == nil && json.Unmarshal(e.Value, &note) == nil {
+			notes = append(notes, note)
+		}
 	}
-	return namespace
+	return notes
 }
 
 // notesOn returns the range of the notes on a column of the session's column family.
@@ -39,24 +62,25 @@ func notesOn(s *session.Session, column string) engine.Range {
 	return engine.Range{Prefix: fmt.Sprintf("%q %q ", s.Settings.Family, strings.ToLower(column))}
 }
 
-// NoteKeyColumn returns the write that notes from which column an import has made a key. It returns
-// nil if no note is needed, or if the notes cannot be read.
-func NoteKeyColumn(ctx context.Context, s *session.Session, column, key string) *engine.Write {
-	notes, namespace := notesOn(s, column), namespaceOf(key)
-	isKnown := column == field.Key
-	err := s.DB.ViewCommitted(ctx, func(tx engine.Tx) error {
-		for e, err := range tx.In(keyColumnsFamily).Scan(notes) {
-			if err != nil {
-				return err
-			}
-			isKnown = isKnown || string(e.Value) == namespace
-		}
-		return nil
-	})
-	if isKnown || err != nil {
+// NoteKeyColumn returns the write that notes the key column of an import, given its --add-prefix and
+// its first write. It returns nil if no note is needed.
+func NoteKeyColumn(ctx context.Context, s *session.Session, column, prefix string, first engine.Write) *engine.Write {
+	const maxFields = 20
+	fields := fieldsOf(first.Value)
+	if column == field.Key || len(fields) == 0 {
 		return nil
 	}
-	return &engine.Write{Family: keyColumnsFamily, Key: notes.Prefix + rand.Text(), Value: []byte(namespace)}
+
+	isKnown := false
+	err := s.DB.ViewCommitted(ctx, func(tx engine.Tx) error {
+		isKnown = slices.ContainsFunc(keyColumnNotes(s, tx, column), func(n keyColumnNote) bool { return n.describes(first.Key, first.Value) })
+		return nil
+	})
+	note, encodingErr := json.Marshal(keyColumnNote{Prefix: []byte(prefix), Fields: fields[:min(len(fields), maxFields)]})
+	if isKnown || err != nil || encodingErr != nil {
+		return nil
+	}
+	return &engine.Write{Family: keyColumnsFamily, Key: notesOn(s, column).Prefix + rand.Text(), Value: note}
 }
 
 // doubtKeyColumn fails the command if an import has made the keys in its range from the unseen field
@@ -64,15 +88,11 @@ func NoteKeyColumn(ctx context.Context, s *session.Session, column, key string) 
 func (sel *Selector) doubtKeyColumn(ctx context.Context, s *session.Session, name string) (isKeyColumn bool) {
 	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) {
 		from := r.From
-		r.Limit, r.KeysOnly, r.Reverse = sampleSize, true, false
-		for note, err := range tx.In(keyColumnsFamily).Scan(notesOn(s, name)) {
-			if err != nil {
-				return
-			}
-			namespace := string(note.Value)
-			r.From = max(from, namespace)
+		r.Limit, r.KeysOnly, r.Reverse = sampleSize, false, false
+		for _, note := range keyColumnNotes(s, tx, name) {
+			r.From = max(from, string(note.Prefix))
 			for e, err := range tx.Scan(r) {
-				isKeyColumn = isKeyColumn || (err == nil && namespaceOf(e.Key) == namespace)
+				isKeyColumn = isKeyColumn || (err == nil && note.describes(e.Key, e.Value))
 			}
 		}
 	})

@@ -155,7 +155,7 @@ func (s *Store) beginCall(ctx context.Context) error {
 // transaction normally keep that pause below a second. They do not cover the old values, which the
 // server copies to the log.
 const (
-	maxKeys  = 100_000
+	maxKeys  = remote.MaxTxKeys
 	maxBytes = 256 << 20
 )
 

@@ -33,6 +33,8 @@ type Options struct {
 	// stored records, retry with Number if there is no key, or store them as secrets.
 	IsFeed, IsMerged, MayNumber, Secret bool
 
+	MergesSheetsOf string
+
 	IsQueried bool // the file is opened as a database, so the user cannot pass Header
 
 	KeepsNull bool

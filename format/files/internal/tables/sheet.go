@@ -24,8 +24,9 @@ import (
 
 // A Sheet says what the start of a table shows about its export.
 type Sheet struct {
-	IsSheet  bool
-	HasBases bool
+	// LacksBases means that the table is a sheet without bases, and not a whole export, which never
+	// has any.
+	HasBases, LacksBases bool
 
 	// FirstBase is the first intact base. It is nil if the first rows have none.
 	FirstBase *format.SheetBase
@@ -33,7 +34,8 @@ type Sheet struct {
 
 // Sheet describes the table. Call it after ReadPreamble.
 func (t *Reader) Sheet() Sheet {
-	return Sheet{IsSheet: t.isSheet, HasBases: t.base.at.exists(), FirstBase: t.base.first}
+	hasBases := t.base.at.exists()
+	return Sheet{HasBases: hasBases, LacksBases: t.isSheet && !hasBases && !t.isExport, FirstBase: t.base.first}
 }
 
 // A baseColumn is the column of the bases.
