@@ -24,8 +24,8 @@ import (
 // An import is the first one if no stored key starts with Options.AddPrefix. A later import belongs
 // to a running job, whose flags have worked before, and a refusal would cost it a day's input. It
 // gets only a warning (see findings.go) for a further column. A pipe is never refused, because it
-// cannot be read again, and batches have been committed before the loss is known. With a rule of
-// --on-conflict, repeats fail no import.
+// cannot be read again, and batches have been committed before the loss is known. With
+// --on-conflict replace, merge or keep, repeats fail no import.
 
 // A loss describes a part of the input that is not stored.
 type loss struct {
@@ -73,6 +73,9 @@ func (in *Input) lostRows() *loss {
 	accept := files.Suggestion{Text: "to keep only the last record of each key", Flags: []string{"--on-conflict", "replace"}}
 	if in.records.HasCells() && !o.Delete && !o.Secret {
 		accept.Flags[1] = "merge" // The stored records must keep their other fields.
+		if len(o.Omit) > 0 {
+			accept.Text += ", and any omitted field that is already stored"
+		}
 	}
 	switch {
 	case in.mergesFamilies:

@@ -196,17 +196,29 @@ func (m *merger) assignCell(key []byte, cell field.Value, dest destination) erro
 	}
 
 	value, fits := convert(cell, dest.old.Kind)
-	if !fits {
-		name := quote.Word(m.table.columns[dest.column])
-		text := fmt.Sprintf("field %s: %s is not %s", name, format.QuoteStart(cell.Text()), dest.old.Kind.Describe())
-		misfit := &exit.Error{Code: exit.BadInput, Msg: text}
-		if dest.old.Kind == field.Number && files.IsAmount(string(cell.Text())) {
-			return misfit.WithHint("--decimal . (1,200.50) or --decimal , (1.200,50) converts such a cell")
-		}
-		return misfit
+	mayBeNumber := dest.old.Kind == field.Number || m.sheet != nil
+	problem := "is not " + dest.old.Kind.Describe()
+	switch {
+	case mayBeNumber && hasThousandsPoint(cell.Text(), dest.old.Text()):
+		problem = "looks like the stored number with a thousands point"
+	case fits:
+		m.assign(dest, value)
+		return nil
 	}
-	m.assign(dest, value)
-	return nil
+
+	name := quote.Word(m.table.columns[dest.column])
+	misfit := &exit.Error{Code: exit.BadInput, Msg: fmt.Sprintf("field %s: %s %s", name, format.QuoteStart(cell.Text()), problem)}
+	if mayBeNumber && files.IsAmount(string(cell.Text())) {
+		return misfit.WithHint("--decimal . (1,200.50) or --decimal , (1.200,50) converts such cells; check the others with --dry-run --diff")
+	}
+	return misfit
+}
+
+// hasThousandsPoint reports whether a cell is a whole number with a point before its last three
+// digits. A German spreadsheet may save 1200 as 1.200, which would be stored as a fraction.
+func hasThousandsPoint(cell, number []byte) bool {
+	thousands, rest, _ := bytes.Cut(cell, []byte("."))
+	return len(rest) == 3 && string(thousands)+string(rest) == string(number) && field.Parse(number).Kind == field.Number
 }
 
 // fillGap is assignCell for a field that is missing or null.

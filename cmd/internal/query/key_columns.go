@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -29,20 +30,22 @@ const keyColumnsFamily = ".keycolumns"
 // A keyColumnNote describes the records of an import by its first one.
 type keyColumnNote struct {
 	Prefix []byte   `json:"prefix"` // the text of --add-prefix
-	Fields []string `json:"fields"`
+	Fields []uint16 `json:"fields"` // see fieldsOf
 }
 
-func fieldsOf(value []byte) (names []string) {
+// fieldsOf returns the low bits of the CRC-32 (IEEE) of each name in a JSON object. No erasure
+// reaches a note, and the names in a map are data, so the checksums are too short to reveal them.
+func fieldsOf(value []byte) (sums []uint16) {
 	field.Members(value, func(quoted, _ []byte) {
-		names = append(names, string(field.Value{Kind: field.String, Raw: quoted}.Text()))
+		sums = append(sums, uint16(crc32.ChecksumIEEE(field.Value{Kind: field.String, Raw: quoted}.Text())))
 	})
-	return names
+	return sums
 }
 
 // describes reports whether a record has the prefix and all the fields of the note.
 func (n *keyColumnNote) describes(key string, value []byte) bool {
-	names := fieldsOf(value)
-	isMissing := func(name string) bool { return !slices.Contains(names, name) }
+	sums := fieldsOf(value)
+	isMissing := func(sum uint16) bool { return !slices.Contains(sums, sum) }
 	return strings.HasPrefix(key, string(n.Prefix)) && !slices.ContainsFunc(n.Fields, isMissing)
 }
 
