@@ -43,7 +43,7 @@ func (n *keyColumnNote) watch(ctx context.Context, writes dbconn.Writes) dbconn.
 }
 
 // addTo returns the writes with the note among them, unless there are none. A local commit may
-// rely on their order, which the note keeps.
+// rely on their order, which the note keeps. On a server it comes last, because watch may withdraw it.
 func (n *keyColumnNote) addTo(writes dbconn.Writes) dbconn.Writes {
 	return func(yield func(engine.Write, error) bool) {
 		hasWrites := false
