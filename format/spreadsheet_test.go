@@ -31,10 +31,10 @@ func TestSheetMarks(t *testing.T) {
 	for want, texts := range map[bool][]string{
 		true: {
 			"007", "+7", "-0", "-07", "-", "--1", " 7", "7 ", "1.5", "1,5", "1e3", "123456789012", "-123456789012", "٣",
-			"Mar 1", "Monday, March 2, 2026", "Mo., 2. März", "مارس ٢", "A1", "=1+1", "'x",
+			"Mar 1", "Monday, March 2, 2026", "Mo., 2. März", "مارس ٢", "A1", "12:30", "Mar 1 12:30", "=1+1", "'x",
 			"true", "False", "wahr", "Falsch", "epätosi", "yanlış", "Истина",
 		},
-		false: {"", "0", "7", "-7", "35574", "99999999999", "-99999999999", "Ada", "März", "truer", "a, b"},
+		false: {"", "0", "7", "-7", "35574", "99999999999", "-99999999999", "Ada", "März", "truer", "a, b", "user:1"},
 	} {
 		for _, text := range texts {
 			if got := needsMark([]byte(text)); got != want {
