@@ -55,11 +55,12 @@ func (in *Input) checkLosses() error {
 }
 
 // lostRows returns the loss of the rows that others replace, or nil. In a file of settings, a later
-// line is meant to override an earlier one, so that is no loss. Neither is an update in a live stream.
+// line is meant to override an earlier one, so that is no loss. Neither is an update in a stream,
+// which is JSON from a pipe with --batch.
 func (in *Input) lostRows() *loss {
 	o, r := &in.o, in.repeats
 	hasRows := in.records.HasRows() || in.mergesFamilies
-	isStream := o.IsLive && in.records.Format == files.JSONL
+	isStream := o.IsLive && (in.records.Format == files.JSONL || in.records.Format == files.JSON)
 	if !r.losesData() || !hasRows || isStream || o.HasRule {
 		return nil
 	}
