@@ -19,13 +19,14 @@ import (
 //
 //	the import                    the outcome
 //	the first one, from a file    it is refused, because the flags are probably wrong
+//	one with --batch              the rest is stored, with a warning (see findings.go)
 //	any other                     the rest is stored, and Shortfall returns an error
 //
 // An import is the first one if no stored key starts with Options.AddPrefix. A later import belongs
 // to a running job, whose flags have worked before, and a refusal would cost it a day's input. It
-// gets only a warning (see findings.go) for a further column. A pipe is never refused, because it
-// cannot be read again, and batches have been committed before the loss is known. With
-// --on-conflict replace, merge or keep, repeats fail no import.
+// gets only a warning for a further column. A pipe is never refused, because it cannot be read
+// again. Batches are often a stream, in which a repeated key is an update. With --on-conflict
+// replace, merge or keep, repeats fail no import.
 
 // A loss describes a part of the input that is not stored.
 type loss struct {
@@ -38,11 +39,11 @@ type loss struct {
 func (in *Input) checkLosses() error {
 	rows := in.lostRows()
 	lost := cmp.Or(rows, in.lostColumns())
-	if lost == nil {
+	if lost == nil || in.o.Batch > 0 {
 		return nil
 	}
 
-	isFirst := in.o.Batch == 0 && !in.hasStoredKey(engine.Range{Prefix: in.o.AddPrefix})
+	isFirst := !in.hasStoredKey(engine.Range{Prefix: in.o.AddPrefix})
 	switch {
 	case !isFirst:
 		in.loss = rows
@@ -55,13 +56,11 @@ func (in *Input) checkLosses() error {
 }
 
 // lostRows returns the loss of the rows that others replace, or nil. In a file of settings, a later
-// line is meant to override an earlier one, so that is no loss. Neither is an update in a stream,
-// which is JSON from a pipe with --batch.
+// line is meant to override an earlier one, so that is no loss.
 func (in *Input) lostRows() *loss {
 	o, r := &in.o, in.repeats
 	hasRows := in.records.HasRows() || in.mergesFamilies
-	isStream := o.IsLive && (in.records.Format == files.JSONL || in.records.Format == files.JSON)
-	if !r.losesData() || !hasRows || isStream || o.HasRule {
+	if !r.losesData() || !hasRows || o.HasRule {
 		return nil
 	}
 
