@@ -118,7 +118,7 @@ func (d db) writeAll(t *testing.T, r *rand.Rand, stop chan struct{}) (n int) {
 		line := fmt.Sprintf("set --rev %s %s", key, text(r, 1+r.IntN(200)))
 		switch k := r.IntN(400); {
 		case k == 0:
-			line = "import --rev " + file
+			line = "import --rev --on-conflict replace " + file
 		case k == 1:
 			line = "compact\ncount"
 		case k < 100:
