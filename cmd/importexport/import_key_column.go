@@ -42,8 +42,9 @@ func (n *keyColumnNote) watch(ctx context.Context, writes dbconn.Writes) dbconn.
 	}
 }
 
-// addTo returns the writes with the note among them, unless there are none. A local commit may
-// rely on their order, which the note keeps. On a server it comes last, because watch may withdraw it.
+// addTo returns the writes together with the note, or nothing if there are no writes. It inserts the
+// note in sorted order, because a local commit may rely on that order. On a server the note comes
+// last, because watch may still withdraw it.
 func (n *keyColumnNote) addTo(writes dbconn.Writes) dbconn.Writes {
 	return func(yield func(engine.Write, error) bool) {
 		hasWrites := false
