@@ -22,6 +22,13 @@ func Quote(text string) string { return Replace("", text, false) }
 // has typed so far. It keeps the opening quote of typed if text can be written in such quotes. If
 // open is true, it omits the closing quote, because more will be typed.
 func Replace(typed, text string, open bool) string {
+	// In city='New, only the value is in quotes.
+	if at := strings.IndexAny(typed, `'"`); at > 0 && strings.HasPrefix(text, typed[:at]) {
+		if name := typed[:at]; strings.HasSuffix(name, "=") && !beginsJSON(name[0]) {
+			return name + Replace(typed[at:], text[at:], open)
+		}
+	}
+
 	isLiteral := !strings.Contains(text, "'") && IsPlain(text)
 	quote := ""
 	switch {

@@ -29,7 +29,7 @@ type Word struct {
 	Text   string
 	Start  int  // byte offset in the source of its first byte, quotes included
 	End    int  // byte offset after its last byte
-	Quoted bool // some part of it stood in quotes
+	Quoted bool // it begins with a quote
 }
 
 // A Redirect says where the shell sends the data of a command.
@@ -274,14 +274,14 @@ func shellOnlyError(at int, word string) error {
 }
 
 // readWord reads one word, which consists of adjacent parts: any number of quoted parts, followed
-// by optional bare text. JSON at the beginning of a word is one part, and keeps its quotes and
-// spaces. Nearly every word is a single part without escapes, and then its Text is a substring of
-// the source.
+// by optional bare text and a quoted value (see readQuotedValue). JSON at the beginning of a word
+// is one part, and keeps its quotes and spaces. Nearly every word is a single part without escapes,
+// and then its Text is a substring of the source.
 func (s *splitter) readWord() (Word, error) {
 	w := Word{Start: s.pos}
 	var joined []byte // the parts so far, once there is more than one
 	text, parts := "", 0
-	isBare := false // the previous part was not quoted, so no quote may follow
+	isBare := false // the previous part was not quoted
 	for s.pos < len(s.src) {
 		c := s.src[s.pos]
 		if endsWord(c) {
@@ -292,7 +292,7 @@ func (s *splitter) readWord() (Word, error) {
 		var err error
 		switch {
 		case isQuote(c) && isBare && !s.shQuoting:
-			err = s.strayQuoteError(w.Start)
+			part, err = s.readQuotedValue(w.Start)
 		case c == '\'':
 			part, err = s.readSingleQuoted()
 			w.Quoted = true
@@ -326,6 +326,27 @@ func (s *splitter) readWord() (Word, error) {
 		w.Text = string(joined)
 	}
 	return w, nil
+}
+
+// readQuotedValue reads a quoted part that follows bare text. It must come right after = and end
+// the word, as in note='a b'. Anywhere else the quotes may belong to the text, as in O'Brien or
+// x="1"&y="2", so they are an error.
+func (s *splitter) readQuotedValue(wordStart int) (string, error) {
+	open := s.pos
+	if s.src[open-1] != '=' || beginsJSON(s.src[wordStart]) {
+		return "", s.strayQuoteError(wordStart)
+	}
+
+	read := s.readDoubleQuoted
+	if s.src[open] == '\'' {
+		read = s.readSingleQuoted
+	}
+	part, err := read()
+	if err == nil && s.pos < len(s.src) && !endsWord(s.src[s.pos]) {
+		s.pos = open
+		return "", s.strayQuoteError(wordStart)
+	}
+	return part, err
 }
 
 // readBare reads unquoted text up to the end of the word or the next quote. With shQuoting, an

@@ -102,7 +102,7 @@ func TestSplitStrayQuotes(t *testing.T) {
 		{`set k don't do what he's told`, 9, `set k "don't do what he's told"`},
 		{`del -M don't a`, 10, ""},
 		{`get it's; a`, 6, `get "it's"; a`},
-		{`del --prefix='a b' -y`, 13, `del '--prefix=a b' -y`},
+		{`del user:'a b' -y`, 9, `del 'user:a b' -y`},
 	} {
 		got, err := Split(nil, c.src, ScriptGrammar)
 		var syntax *SyntaxError

@@ -2,15 +2,15 @@ package words
 
 import "strings"
 
-// A stray quote is a quote that follows unquoted text in the same word. It is an error, because it
-// could either belong to the text or begin a quoted part, as it does in sh. The error suggests a
-// corrected line if only one reading is likely:
+// A stray quote is a quote that follows unquoted text in the same word, other than a quoted value
+// after =. It is an error, because it could either belong to the text or begin a quoted part, as it
+// does in sh. The error suggests a corrected line if only one reading is likely:
 //
 //	typed                   suggested
 //	set name O'Brien        set name "O'Brien"
 //	set name 'O'Brien'      set name "O'Brien"
 //	set note don't forget   set note "don't forget"
-//	list --prefix='a b'     list '--prefix=a b'
+//	get user:'a b'          get 'user:a b'
 //	set k a'b'c             (nothing)
 
 // maxFixedLineBytes is the length of the longest line that the error for a stray quote repeats or
@@ -97,7 +97,7 @@ func (s *splitter) guessIntendedWord(q strayQuote) (intended Word, ok bool) {
 	shWord, err := sh.readWord()
 	isValidInSh := err == nil
 
-	// Users of sh do open quotes in these places, as in --prefix='a b' and 'it'\''s'.
+	// Users of sh do open quotes in these places, as in user:'a b' and 'it'\''s'.
 	before := s.src[q.wordStart:q.at]
 	isUsualPlace := before == "" || strings.ContainsAny(before[len(before)-1:], `=:/\`)
 	if isValidInSh && isUsualPlace {

@@ -12,7 +12,7 @@ func TestStrayQuoteSuggestions(t *testing.T) {
 		`set name 'O'Brien'`:    `set name "O'Brien"`,
 		`set who 'Anna's mum'`:  `set who "Anna's mum"`,
 		`set note don't forget`: `set note "don't forget"`,
-		`list --prefix='a b'`:   `list '--prefix=a b'`,
+		`get user:'a b'`:        `get 'user:a b'`,
 		`set k a'b'c`:           "",
 
 		"set k " + strings.Repeat("x", maxFixedLineBytes) + "'s": "",

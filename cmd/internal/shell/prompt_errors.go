@@ -130,7 +130,7 @@ func placeIn(w words.Word, wrong string) (offset int, ok bool) {
 		return 0, true
 	}
 	if hasValue && value == wrong {
-		if w.Quoted {
+		if w.End-w.Start != len(w.Text) {
 			// Quotes shift the value by an unknown amount, so point at the whole word.
 			return 0, true
 		}

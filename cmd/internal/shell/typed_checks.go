@@ -55,7 +55,8 @@ func followsBareValue(source string, previous, c words.Command) bool {
 	last := previous.Words[len(previous.Words)-1]
 	isOnSameLine := !strings.Contains(source[last.End:c.Words[0].Start], "\n")
 	isEdit := previous.Words[0].Text == "edit" && slices.ContainsFunc(previous.Texts(nil), cmdline.StoresValues)
-	return isOnSameLine && !last.Quoted && (isEdit || cmdline.StoresValues(previous.Words[0].Text))
+	isBare := source[last.Start:last.End] == last.Text
+	return isOnSameLine && isBare && (isEdit || cmdline.StoresValues(previous.Words[0].Text))
 }
 
 // nearCommand returns the start of a hint that names the command which the first word of c
