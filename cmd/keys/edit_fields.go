@@ -124,7 +124,8 @@ func (changes fieldChanges) apply(record []byte) (changed []byte, err error) {
 func (c *fieldChange) apply(record []byte) (changed []byte, err error) {
 	switch c.action {
 	case setField:
-		return c.set(record)
+		replace := func(current field.Value) ([]byte, error) { return c.path.replacement(current, c.value) }
+		return c.path.put(engine.Entry{Value: record}, true, replace)
 	case unsetField:
 		changed, err = field.Delete(record, string(c.path))
 	case removeElement:
@@ -134,20 +135,6 @@ func (c *fieldChange) apply(record []byte) (changed []byte, err error) {
 		return record, nil
 	}
 	return changed, c.path.refusal(err)
-}
-
-// set applies --set. It works like set --field, except that a number or a boolean keeps its type.
-// Asking for --parse would not help here, because that applies to every value on the line.
-func (c *fieldChange) set(record []byte) ([]byte, error) {
-	return c.path.put(engine.Entry{Value: record}, true, func(current field.Value) ([]byte, error) {
-		isScalar := current.Kind == field.Number || current.Kind == field.Bool
-		if isScalar {
-			if parsed := field.Parse(c.value.text); parsed.Kind == current.Kind {
-				return parsed.Raw, nil
-			}
-		}
-		return c.path.replacement(current, c.value)
-	})
 }
 
 // equals reports whether --remove with this value removes an element. Without --parse, 5 removes

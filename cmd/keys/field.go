@@ -83,9 +83,8 @@ func (f fieldFlag) put(old engine.Entry, exists bool, change func(field.Value) (
 	return value, f.refusal(err)
 }
 
-// set returns the value of old with the field replaced by text, which is JSON if isJSON is set and
-// otherwise a string. Without isJSON, it refuses to replace a number, a boolean, an array or an
-// object, because the user has probably forgotten --parse.
+// set returns the value of old with the field replaced by text, which is JSON if isJSON is set.
+// Otherwise replacement chooses its type.
 func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) ([]byte, error) {
 	if f == "" {
 		return text, nil
@@ -118,29 +117,23 @@ func parseFieldValue(text []byte, isJSON bool) (fieldValue, error) {
 	return fieldValue{text: text, isJSON: true, json: v.Raw}, nil
 }
 
-// replacement returns the JSON that value stores in place of the field's current value.
+// replacement returns the JSON that value stores in place of the field's current value. Only
+// --parse changes the type of a field, and without it a new or null field becomes a string.
 func (f fieldFlag) replacement(current field.Value, value fieldValue) ([]byte, error) {
 	takesString := current.Kind == field.Missing || current.Kind == field.Null || current.Kind == field.String
-	if !value.isJSON && !takesString {
-		return nil, f.wouldBecomeString(current.Kind, value.text)
+	if value.isJSON || takesString {
+		return value.json, nil
 	}
-	return value.json, nil
-}
+	isScalar := current.Kind == field.Number || current.Kind == field.Bool
+	if parsed := field.Parse(value.text); isScalar && parsed.Kind == current.Kind {
+		return parsed.Raw, nil
+	}
 
-// errSameType is wrapped by the error of wouldBecomeString if the text would be right as JSON: it
-// spells a number for a field that is a number, or a boolean for a boolean.
-var errSameType = errors.New("the value has the type of the field")
-
-// wouldBecomeString returns the refusal to replace a field of another kind with the string text.
-func (f fieldFlag) wouldBecomeString(kind field.Kind, text []byte) error {
-	e := exit.Usagef("field %s is %s, and would become a string", quote.Word(string(f)), kind.Describe())
-	if kind == field.List {
-		return e.WithHint("set --append adds an element, and --parse replaces the whole array")
+	e := exit.Usagef("field %s is %s, and would become a string", quote.Word(string(f)), current.Kind.Describe())
+	if current.Kind == field.List {
+		return nil, e.WithHint("set --append adds an element, and --parse replaces the whole array")
 	}
-	if kind != field.Object && field.Parse(text).Kind == kind {
-		e.Err = errSameType
-	}
-	return e.WithHint(`add --parse to write JSON, such as 5433, true or '"a string"'`)
+	return nil, e.WithHint(`add --parse to write JSON, such as 5433, true or '"a string"'`)
 }
 
 // append returns the value of old with text as a new last line, or as a new last element of the array in the field. A field

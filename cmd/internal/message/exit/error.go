@@ -38,10 +38,6 @@ type Error struct {
 	Word string        // the offending word, as typed; may be empty
 	DB   string        // the database that the hint refers to, if not the current one
 
-	// LacksFlag is a flag that belongs before the first operand. Set it only if nothing was done and the line can mean nothing
-	// else, because the prompt then runs the line again with the flag.
-	LacksFlag string
-
 	DiscardsTx  bool // the error discards a script's transaction and ends the script
 	EndsInput   bool // at the prompt, the commands that were entered with this one must not run
 	EndsScript  bool // the failure ends a script even with --keep-going
