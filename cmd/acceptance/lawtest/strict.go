@@ -234,8 +234,8 @@ func (w twins) differences(isRefused bool) string {
 
 	got, want := w.strict.last.comparableResult(), w.lenient.last.comparableResult()
 	isScript := w.strict.last.step.form != alone
-	if (isScript || w.strict.last.is("del")) && got.status == exit.No {
-		got.errs, want.errs = "", "" // Strict mode explains why a script, of kvsh or of sh, has ended.
+	if isScript && got.status == exit.No {
+		got.errs, want.errs = "", "" // Strict mode explains why a script has ended.
 	}
 	if got != want {
 		return fmt.Sprintf("the result is %#v, want %#v", got, want)

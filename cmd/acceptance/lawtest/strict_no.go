@@ -53,7 +53,7 @@ const absentField = "absent"
 // negative answers. PERIOD stands for the result of emptyPeriod.
 var certainNos = []string{
 	"get nothing", "exists nothing", "history nothing", "export --at 999", "undo --rev PERIOD", "log PERIOD",
-	"export --sort " + absentField + " -o {dir}/out.jsonl", "list --sort " + absentField, "del -y --prefix none",
+	"export --sort " + absentField + " -o {dir}/out.jsonl", "list --sort " + absentField, "del -y --prefix none --limit 1",
 }
 
 // emptyPeriod returns a range of times in which the first database has no commit. It then sets the
