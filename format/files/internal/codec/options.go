@@ -37,6 +37,8 @@ type Options struct {
 
 	IsQueried bool // the file is opened as a database, so the user cannot pass Header
 
+	MayBeBlank bool // a table or JSON lines without any text have no records, instead of being an error
+
 	KeepsNull bool
 	IsLive    bool
 
