@@ -61,7 +61,10 @@ func (o *Order) ResolveKeyProperties(ctx context.Context, s *session.Session, se
 
 	for i, f := range o.fields {
 		property := keyProperty(f.name)
-		if f.name == keyColumn {
+		switch {
+		case f.name == keyColumn && f.isNatural:
+			property = field.Key
+		case f.name == keyColumn:
 			property = keyStem
 		}
 		if property == "" {

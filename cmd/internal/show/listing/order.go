@@ -19,7 +19,7 @@ import (
 // An Order says how --sort arranges the entries. The zero Order leaves them in the order of their
 // keys. It is used in this sequence:
 //
-//  1. Bind declares the flag, whose arguments add the fields.
+//  1. Bind declares the flags, whose arguments add the fields.
 //  2. A method in key_properties.go decides what names such as size mean.
 //  3. Scan sorts the entries and visits them. Alternatively, Sorted returns them for several
 //     scans, and the caller then calls WarnOfMixedValues and Close.
@@ -36,11 +36,12 @@ type Order struct {
 	spill    *spill // its temporary files; nil if the entries fit in memory
 }
 
-// A sortField is one field of --sort.
+// A sortField is one field of --sort or --sort-natural.
 type sortField struct {
 	name       string
 	descending bool
-	argument   string // the value of the --sort that has named the field
+	isNatural  bool   // the flag is --sort-natural
+	argument   string // the value of the flag that has named the field
 
 	// An argument such as "City, State" or "-x" is ambiguous: it may be the name of one field, or
 	// it may be two fields, or x in descending order. The order gets both readings, first the whole
@@ -55,27 +56,30 @@ func (f *sortField) isOptional() bool {
 	return strings.HasPrefix(f.name, ".") && !advice.IsExpression(f.name, nil)
 }
 
-// Bind declares --sort.
+// Bind declares --sort and --sort-natural, which add to the same list of fields.
 func (o *Order) Bind(c *cobra.Command) {
-	c.Flags().Func("sort", "sort by `FIELDS`, such as city,-total (- for descending, . if optional); repeatable", o.add)
+	c.Flags().Func("sort", "sort by `FIELDS`, such as city,-total (- for descending, . if optional); repeatable",
+		func(text string) error { return o.add(text, false) })
+	c.Flags().Func("sort-natural", "sort by `FIELDS` such as key or version, with job:2 before job:10 and 1.9 before 1.10",
+		func(text string) error { return o.add(text, true) })
 }
 
-// add appends the fields of one --sort argument, such as city,-total.
-func (o *Order) add(text string) error {
+// add appends the fields of one argument, such as city,-total.
+func (o *Order) add(text string, isNatural bool) error {
 	if strings.Contains(text, ",") || strings.HasPrefix(text, "-") {
-		o.fields = append(o.fields, sortField{name: text, argument: text, isWholeArgument: true})
+		o.fields = append(o.fields, sortField{name: text, isNatural: isNatural, argument: text, isWholeArgument: true})
 	}
 	for name := range strings.SplitSeq(text, ",") {
 		name, descending := strings.CutPrefix(name, "-")
 		if name == "" {
 			return exit.Usagef("a name is empty")
 		}
-		o.fields = append(o.fields, sortField{name: name, descending: descending, argument: text})
+		o.fields = append(o.fields, sortField{name: name, descending: descending, isNatural: isNatural, argument: text})
 	}
 	return nil
 }
 
-// IsSet reports whether --sort was given.
+// IsSet reports whether a field to sort by was given.
 func (o *Order) IsSet() bool { return len(o.fields) > 0 }
 
 // fieldsToShow returns the names of the fields that people should see beside the keys.

@@ -91,6 +91,10 @@ func (f *fieldFindings) observe(key string, v *sortValue) {
 		return
 	}
 	f.exists = f.exists || v.value.Kind != field.Missing
+	if f.isNatural {
+		// The user has chosen how all values are read, so none of them can be misplaced.
+		return
+	}
 
 	class := v.key.Class
 	if class != field.EmptyClass {

@@ -276,7 +276,7 @@ func (run *sortRun) newWorker(context.Context) query.Worker[[]sortValue] {
 				parsed := &results[i][j]
 				parsed.value = v
 				parsed.key = fields[j].sortKey(e, v)
-				parsed.isMisordered = parsed.key.Misorders()
+				parsed.isMisordered = !fields[j].isNatural && parsed.key.Misorders()
 			}
 		}
 	}
@@ -299,10 +299,16 @@ func (f *sortField) sortKey(e *engine.Entry, v field.Value) field.SortKey {
 		return keyPartSortKey(e.Key, f.name)
 	case v.Kind == field.Missing:
 		return emptyKey
-	case f.descending:
-		return field.NewSortKey(v, field.Descending)
 	}
-	return field.NewSortKey(v, field.Ascending)
+
+	direction := field.Ascending
+	if f.descending {
+		direction = field.Descending
+	}
+	if f.isNatural {
+		return field.NaturalSortKey(v, direction)
+	}
+	return field.NewSortKey(v, direction)
 }
 
 // lastChangeSortKey returns the sort key of keyTime.
