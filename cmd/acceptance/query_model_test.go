@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/big"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -282,6 +283,8 @@ func selectKeys(t *testing.T, run queryRunner, flags ...string) (keys, errs stri
 	return keys, errs, true
 }
 
+var incomparableCount = regexp.MustCompile(`: (\d+) values? cannot be compared`)
+
 func checkFilter(t *testing.T, r *rand.Rand, run queryRunner, rows []queryRow) {
 	operator := oneOf(r, "=", "!=", " in ", " not in ", "<", "<=", ">", ">=")
 	wanted, isOrder := map[string][]int{"<": {-1}, "<=": {-1, 0}, ">": {1}, ">=": {0, 1}}[operator]
@@ -296,8 +299,7 @@ func checkFilter(t *testing.T, r *rand.Rand, run queryRunner, rows []queryRow) {
 		test += "," + operands[1].text
 	}
 	var want []string
-	incomparable := 0
-	isRisky := false
+	incomparable, risky := 0, 0
 	for _, row := range rows {
 		passes, doubtful := row.passes(operands, wanted)
 		if passes != negated && !(row.isMissing && passes) { // neither =null nor !=null selects a missing field
@@ -305,25 +307,39 @@ func checkFilter(t *testing.T, r *rand.Rand, run queryRunner, rows []queryRow) {
 		}
 		if doubtful {
 			incomparable++
-			isRisky = isRisky || row.mayMeanOperand(operands)
+		}
+		if doubtful && row.mayMeanOperand(operands) {
+			risky++
 		}
 	}
 	out, errs, isRefused := selectKeys(t, run, "-w", test)
 	if !slices.Equal(strings.Fields(out), want) {
 		t.Errorf("list -w %q = %q, want %q", test, strings.Fields(out), want)
 	}
-	warning := fmt.Sprintf(": %d value", incomparable)
-	warned := strings.Contains(errs, "cannot be compared")
-	hasOtherFailure := isRefused && !warned
-	isMiscounted := warned != (incomparable > 0) || (warned && !strings.Contains(errs, warning))
-	if isMiscounted && !hasOtherFailure {
-		t.Errorf("list -w %q warns %q, but %d values cannot be compared", test, errs, incomparable)
+
+	// An order reports every value that it cannot compare. To a test of equality, a word is simply
+	// not a number, and a match shows that the other values are not meant.
+	_, takesNumbers := operands[0].compare(datum{number: new(big.Rat)})
+	fewest := risky
+	if isOrder {
+		fewest = incomparable
+	} else if !negated && takesNumbers && len(want) > 0 {
+		fewest = 0
 	}
+	reported := 0
+	if match := incomparableCount.FindStringSubmatch(errs); match != nil {
+		reported, _ = strconv.Atoi(match[1])
+	}
+	hasOtherFailure := isRefused && reported == 0
+	if (reported < fewest || reported > incomparable) && !hasOtherFailure {
+		t.Errorf("list -w %q warns %q, want %d to %d values that cannot be compared", test, errs, fewest, incomparable)
+	}
+
 	slices.Reverse(want)
 	if out, _, _ := selectKeys(t, run, "--reverse", "-w", test); !slices.Equal(strings.Fields(out), want) {
 		t.Errorf("list --reverse -w %q = %q, want %q", test, strings.Fields(out), want)
 	}
-	if negated && isRisky {
+	if negated && risky > 0 {
 		if _, _, code := run("del", "-y", "-w", test); code != exit.Usage {
 			t.Errorf("del -w %q = exit status %d, want a refusal", test, code)
 		}
@@ -397,14 +413,26 @@ func checkSum(t *testing.T, run queryRunner, rows []queryRow) {
 	}
 }
 
+var paddedFraction = regexp.MustCompile(`\.\d*[1-9]0+$`)
+
 // checkGroups checks the groups of a field that has only numbers or only times.
 func checkGroups(t *testing.T, run queryRunner, rows []queryRow) {
-	equal := func(a, b datum) bool { return compareData(a, b, false) == 0 }
+	// A string such as "3.10" may be a version, so it has a group of its own, after that of 3.1.
+	asVersion := func(d datum) string {
+		if strings.HasPrefix(d.json, `"`) && paddedFraction.MatchString(d.text) {
+			return d.text
+		}
+		return ""
+	}
+	compare := func(a, b datum) int {
+		return cmp.Or(compareData(a, b, false), strings.Compare(asVersion(a), asVersion(b)))
+	}
+	equal := func(a, b datum) bool { return compare(a, b) == 0 }
 	var distinct []datum
 	for _, row := range rows {
 		distinct = append(distinct, row.elements...)
 	}
-	slices.SortFunc(distinct, func(a, b datum) int { return compareData(a, b, false) })
+	slices.SortFunc(distinct, compare)
 	distinct = slices.CompactFunc(distinct, equal)
 	out, _, _ := run("stats", "--by", "v", "--each", "--mode", "csv")
 	lines := strings.Fields(out)[1:]
@@ -420,7 +448,7 @@ func checkGroups(t *testing.T, run queryRunner, rows []queryRow) {
 			}
 		}
 		name, count, _ := strings.Cut(lines[i], ",")
-		got := datum{text: name}
+		got := datum{text: name, json: strconv.Quote(name)}
 		exact, _ := new(big.Rat).SetString(name)
 		got.number = comparedValue(exact)
 		got.time, _ = time.Parse(time.RFC3339Nano, name)

@@ -21,11 +21,14 @@ type Groups struct {
 	Ordered bool
 
 	// Merged has the first two strings that share a group although they spell its number
-	// differently, such as "3.1" and "3.10". Both are empty if there are no such strings.
+	// differently, such as "3" and "3.0". Both are empty if there are no such strings.
 	Merged [2]string
 
 	// class is the class of all values, or TextClass if they are mixed.
 	class Class
+
+	// isWhole means that the field is Whole. A plain value has no type, even if it is a number.
+	isWhole bool
 
 	// appendBucket is nil if each value has its own group.
 	appendBucket bucketNamer
@@ -75,7 +78,7 @@ func (d Detail) maxRows() int64 {
 
 // NewGroups chooses the groups for the named field, which s summarizes.
 func NewGroups(name string, s *Summary, detail Detail) *Groups {
-	g := &Groups{class: TextClass, byName: make(map[string]*Group)}
+	g := &Groups{class: TextClass, isWhole: name == Whole, byName: make(map[string]*Group)}
 	distinct, _ := s.DistinctCount()
 	allowsBuckets := detail != EachValue
 
@@ -179,7 +182,7 @@ func (g *Groups) groupOfText(v Value) (*Group, error) {
 }
 
 // groupOfScalar finds or creates the group for the number or time that v stands for, however it is
-// spelled.
+// spelled. The exception is a text such as 3.10, which may be another version than 3.1.
 func (g *Groups) groupOfScalar(v Value) (group *Group, err error) {
 	s := &g.scalarBuffer
 	s.classify(v)
@@ -188,9 +191,13 @@ func (g *Groups) groupOfScalar(v Value) (group *Group, err error) {
 			s.class, s.time = TimeClass, t
 		}
 	}
-	if g.hasBuckets() && s.class == g.class {
+	mayBeVersion := s.class == NumberClass && (v.Kind != Number || g.isWhole)
+	switch {
+	case g.hasBuckets() && s.class == g.class:
 		g.nameBuffer = g.appendBucket(g.nameBuffer[:0], s)
-	} else {
+	case mayBeVersion && padsFraction(s.text):
+		g.nameBuffer = append(g.nameBuffer[:0], s.text...)
+	default:
 		g.nameBuffer = s.appendIdentity(g.nameBuffer[:0])
 	}
 

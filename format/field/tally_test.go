@@ -5,7 +5,7 @@ import "testing"
 // The example is the most alarming value, however the values are divided between two goroutines.
 func TestTallyExample(t *testing.T) {
 	text := func(s string) Value { return Value{Kind: Text, Raw: []byte(s)} }
-	values := []Value{text("NA"), text("Rocky 2"), text("12 kg"), text("13,5"), {Raw: []byte("{NaN}")}, text("$90")}
+	values := []Value{text("NA"), text("unknown"), text("12 kg"), text("13,5"), {Raw: []byte("{NaN}")}, text("$90")}
 	for last, want := range []string{"NA", "NA", "12 kg", "12 kg", "{NaN}", "{NaN}"} {
 		for split := range last + 2 {
 			var tally, later Tally

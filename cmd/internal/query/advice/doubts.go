@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/syntax"
@@ -55,6 +56,11 @@ func stillStands(test *syntax.Test, seen *eval.TestObservations, doubt field.Dou
 	}
 
 	switch doubt {
+	case field.Incomparable:
+		// code=200 may be meant for "200 OK" too, but hardly if some value is 200 itself.
+		equatesNumber := !test.Orders() && test.Terms[0].Operand.Class() == field.NumberClass
+		isHarmless := seen.RiskySelected[doubt].N == 0 && !provesMistake(test, seen, doubt)
+		return !equatesNumber || !someTermMatched || !isHarmless
 	case field.Keyword:
 		// x=NULL is right if some value is the text NULL.
 		return !someTermMatched
@@ -123,6 +129,9 @@ func describeDoubt(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservat
 	case field.Spelling:
 		p.Text = "the same number is spelled differently in " + values + example
 		p.Hint = "a code like 03 equals only itself; double quotes compare the exact text, and >= with <= the number"
+	case field.TrailingZeros:
+		p.Text = "a zero at the end counts in a version, but not in an amount; that decides the result for " + values + example
+		p.Hint, p.Commands = textOrNumberHint(tree, test)
 	case field.YearOrNumber:
 		p.Text = "the year was compared as a number with " + values + " that may be Unix time" + example
 		p.Hint = "name a month to compare times, as in 'created>=2026-01'"
@@ -157,6 +166,28 @@ func describeDoubt(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservat
 		return describeIncomparable(test, seen, source)
 	}
 	return p
+}
+
+// textOrNumberHint says how to compare with a number as text, and as a number only. It has both
+// command lines if the test has one operand, and is the whole argument of its flag.
+func textOrNumberHint(tree *syntax.Tree, test *syntax.Test) (hint string, lines []notice.Command) {
+	operand := test.Terms[0].Text
+	start, _ := strings.CutSuffix(test.Text, operand)
+	name := strings.TrimRight(start, " !=<>")
+	hasSymbol := name != strings.TrimSpace(start)
+	if !hasSymbol || !slices.Contains(tree.Arguments, test.Text) {
+		return `for the text, use double quotes, as in 'v="1.10"'; for the number, write 'v between 1.1 and 1.1'`, nil
+	}
+
+	between := " between "
+	if test.IsNegated {
+		between = " not between "
+	}
+	asNumber := notice.Respell(test.Text, name+between+operand+" and "+operand)
+	return "for exactly this text", []notice.Command{
+		notice.Respell(test.Text, start+`"`+operand+`"`),
+		asNumber.WithLabel(notice.Indent + "for the number, however it is written"),
+	}
 }
 
 // UnreadableHint is the hint for a value whose fields cannot be read.

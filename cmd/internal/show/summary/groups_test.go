@@ -73,7 +73,8 @@ func TestGroupRows(t *testing.T) {
 		{Grouping{By: "c", Of: "n", SortBy: "avg"}, 200, orders, "b 1 " + bar(15) + " 3"},
 		{Grouping{By: "c", Of: "n", SortBy: "median"}, 200, orders, "b 1 " + bar(20) + " 3 3 3 3\na 3"},
 		{Grouping{By: "n", Of: "n"}, 200, []string{`{"n":[1,4]}`}, "1 1 " + bar(5) + " 1 1 1 1\n4 1"},
-		{Grouping{By: "v"}, 200, []string{`{"v":"3.10"}`, `{"v":"3.100"}`}, "3.1 2"},
+		{Grouping{By: "v"}, 200, []string{`{"v":"3.0"}`, `{"v":"3.00"}`}, "3 2"},
+		{Grouping{By: "v"}, 200, []string{`{"v":"3.10"}`, `{"v":"3.100"}`}, "3.10 1 " + bar(20) + "\n3.100 1"},
 		{Grouping{By: "c"}, 200, many, "2 smaller groups not shown; --json shows all"},
 		{Grouping{By: "c", Reverse: true}, 200, many, "2 larger groups not shown; --json shows all"},
 	} {
