@@ -91,7 +91,7 @@ func (e *edit) editAndWrite(ctx context.Context, d draft, entries []edits.Entry)
 // refusesTypos reports whether a typo that breaks a JSON object or array stops the write. It does
 // for a single value, unless the line vouches for the text.
 func (e *edit) refusesTypos() bool {
-	isOverridden := e.force || e.s.Settings.Yes || e.s.Settings.IsLenient
+	isOverridden := e.force || e.s.Settings.IsLenient
 	return e.isSingleValue() && !isOverridden
 }
 
