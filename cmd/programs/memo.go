@@ -218,7 +218,7 @@ func (m *memo) runAndCache(ctx context.Context, command child.Command) error {
 		return err
 	}
 	// A program may take its unreadable stdin for an empty one, and succeed.
-	if len(stdout.recorded) == 0 && m.isStdinPipe() && proc.HasOwnInput(ctx, m.s.StdinFile, false) {
+	if len(stdout.recorded) == 0 && m.isStdinPipe() && proc.HasOwnInput(m.s.StdinFile) {
 		return exit.Refusedf("memo: CMD cannot read stdin, and printed nothing; nothing was cached").
 			WithHint("make the whole pipe the CMD, with sh -c; if CMD needs no input, add < /dev/null")
 	}
