@@ -70,7 +70,7 @@ var refusalMutants = []mutant{
 	},
 	{
 		name: "where: del refuses an accident", promise: "del deletes only what was meant", file: "cmd/internal/query/warn.go",
-		old: `len(accidents) > 0 &&`, new: `false &&`,
+		old: `if len(unmeant) > 0 {`, new: `if false {`,
 		tests: "^TestScripts$/^where_accidents$",
 	},
 	{

@@ -41,7 +41,8 @@ func TestObjectsAreNotEmptyValues(t *testing.T) {
 		{"value=null", 0, "x", 1},
 		{"value!=done", 0, "x", 4},
 		{"value!=*{*", 0, "x", 5},
-		{"(value=x or value!=*{*)", 0, "x", 5},
+		{"(value=x or value!=*{*)", 0, "x", refused},
+		{"(value=x or value!=*{* or value=null)", 0, "x", 5},
 		{"value in ('',*name*)", 0, "x", 3},
 		{"(value='' or name=*)", 0, "x", 3},
 		{"(value='' and name is null)", 0, "x", 1},
@@ -124,20 +125,20 @@ func TestArrayEqualsItsText(t *testing.T) {
 		`{"a":["admin"]}`, `{"a":[ "dev", "Jos\u00e9" ]}`, `{"a":["guest"]}`, `{"a":[2,5]}`, `{"a":[["x"],["y"]]}`, `{"a":[]}`,
 	}
 	for where, want := range map[string]int64{
-		`a = '["admin"]'`:                        1,
-		`a != '["admin"]'`:                       5,
-		`a!=["admin"]`:                           5,
-		`a != '["dev","José"]'`:                  5,
-		`a in '["admin"]','["guest"]'`:           2,
-		`a not in b,c,d,e,f,g,h,'[ "admin" ]'`:   5,
-		`(a = '[2,5]' or a = '[["x"], ["y"]]')`:  2,
-		`a = '["y"]'`:                            1,
-		`a="[]"`:                                 1,
-		`a=[12]`:                                 1, // still a glob
-		`a like '["admin"]'`:                     0,
-		`a != '["dev"]'`:                         refused,
-		`a != '["José","dev"]'`:                  refused,
-		`a not in '["admin"]','["guest","dev"]'`: refused,
+		`a = '["admin"]'`:              1,
+		`a != '["admin"]'`:             5,
+		`a!=["admin"]`:                 5,
+		`a != '["dev","José"]'`:        5,
+		`a in '["admin"]','["guest"]'`: 2,
+		`a not in b,c,d,e,f,g,h,'[ "admin" ]' or a is null`: 5,
+		`(a = '[2,5]' or a = '[["x"], ["y"]]')`:             2,
+		`a = '["y"]'`:                                       1,
+		`a="[]"`:                                            1,
+		`a=[12]`:                                            1, // still a glob
+		`a like '["admin"]'`:                                0,
+		`a != '["dev"]'`:                                    refused,
+		`a != '["José","dev"]'`:                             refused,
+		`a not in '["admin"]','["guest","dev"]'`:            refused,
 	} {
 		got, err := strictCount(t, where, 0, values...)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/search"
@@ -20,7 +21,7 @@ import (
 //	email <> lower(email)  compares with a text         the command fails
 //	total <> price * qty   compares with a glob         the command fails
 //	score = '?'            compares with a glob         a note, but del, edit and work refuse
-//	age <> 30              selects keys without an age  a note, since this is documented
+//	age <> 30              selects keys without an age  a note, but del and edit refuse
 //
 // operandProblems finds conditions like the first two, and SQLDifferences finds the last two. A
 // test is one comparison, and a term is one of its operands. The parser has recorded what else each
@@ -269,12 +270,52 @@ func SQLDifferences(tree *syntax.Tree, observed *eval.Observations) (all []Probl
 			}
 		}
 
-		selectsEmpty := seen.SelectedEmpty > 0 && HasKnownField(tree, observed, test)
-		if selectsEmpty && !testsForEmpty(tree, test.Field) {
+		if selectsEmptyUnasked(tree, observed, test) {
 			all = append(all, Problem{
-				Text:       "unlike in SQL, an empty field satisfies this test, which selects " + format.HumanPlural(seen.SelectedEmpty, "value"),
+				Text:       describeSelectedEmpty(seen),
 				Hint:       "to leave them out, add -w " + quote.Word(test.Field+"!=") + "; if you mean to select them, replace this test with " + withEmptyFields(test, seen),
 				MayBeMeant: true,
+			}.about(test))
+		}
+	}
+	return all
+}
+
+// selectsEmptyUnasked reports whether a negation has selected an empty field that SQL would leave
+// out, and nothing in the conditions shows that the user has thought of empty fields.
+func selectsEmptyUnasked(tree *syntax.Tree, observed *eval.Observations, test *syntax.Test) bool {
+	selectsEmpty := observed.Tests[test.ID].SelectedEmpty > 0 && HasKnownField(tree, observed, test)
+	return selectsEmpty && !testsForEmpty(tree, test.Field)
+}
+
+func describeSelectedEmpty(seen *eval.TestObservations) string {
+	return "unlike in SQL, an empty field satisfies this test, which selects " + format.HumanPlural(seen.SelectedEmpty, "value")
+}
+
+// EmptyFields returns a problem for each negation of which SQLDifferences notes that it selects
+// empty fields. It is for a command that refuses instead, so its hint is the corrected line.
+func EmptyFields(tree *syntax.Tree, observed *eval.Observations) (all []Problem) {
+	for i, argument := range tree.Arguments {
+		formula := &tree.Formula.Parts[i]
+
+		// corrected returns the line with all such negations of this argument replaced.
+		corrected := func(replace func(*syntax.Test, *eval.TestObservations) string) notice.Command {
+			return notice.Respell(argument, formula.Spell(func(test *syntax.Test) string {
+				if selectsEmptyUnasked(tree, observed, test) {
+					return replace(test, &observed.Tests[test.ID])
+				}
+				return test.Text
+			}))
+		}
+
+		for _, test := range formula.Leaves() {
+			if !selectsEmptyUnasked(tree, observed, test) {
+				continue
+			}
+			all = append(all, Problem{
+				Text:     describeSelectedEmpty(&observed.Tests[test.ID]),
+				Hint:     "to leave out the empty fields",
+				Commands: []notice.Command{corrected(withoutEmptyFields), corrected(withEmptyFields).WithLabel("to select them too")},
 			}.about(test))
 		}
 	}
@@ -299,4 +340,11 @@ func withEmptyFields(test *syntax.Test, seen *eval.TestObservations) string {
 		return fmt.Sprintf("(%s and %s)", text, either)
 	}
 	return either
+}
+
+// withoutEmptyFields returns a formula that selects what a negation does in SQL:
+// (age<>30 and age is not null).
+func withoutEmptyFields(test *syntax.Test, _ *eval.TestObservations) string {
+	name, text := test.InFormula()
+	return fmt.Sprintf("(%s and %s is not null)", text, name)
 }
