@@ -57,6 +57,10 @@ type UndoOptions struct {
 	// Selects, if not nil, limits the undo to the keys of Family for which it returns true.
 	Selects func(key string) bool
 
+	// StaysInFamily makes Undo write nothing, and return an *OtherFamilyError, if it would write a
+	// key outside Family.
+	StaysInFamily bool
+
 	// Force also reverts keys that later revisions have changed. A key has not changed if an undo
 	// has put it back as the reverted revisions left it.
 	Force bool
@@ -177,3 +181,11 @@ func (e *ChangedError) Error() string {
 
 // Is makes every ChangedError an engine.ErrChanged.
 func (e *ChangedError) Is(target error) bool { return target == engine.ErrChanged }
+
+// An OtherFamilyError names the first key that an undo with StaysInFamily would have to write
+// outside its column family.
+type OtherFamilyError struct{ Family, Key string }
+
+func (e *OtherFamilyError) Error() string {
+	return fmt.Sprintf("key %q is in another column family, %q", e.Key, e.Family)
+}

@@ -63,8 +63,8 @@ var undoMutants = []mutant{
 		tests: "^TestScripts$/^undo_confirm$",
 	},
 	{
-		name: "undo: another family needs -y", promise: "undo reverts only what was meant", file: "cmd/history/undo_confirm.go",
-		old: `if outside == "" {`, new: `if true {`,
+		name: "undo: another family is refused", promise: "undo reverts only what was meant", file: "cmd/history/undo.go",
+		old: `options.StaysInFamily = options.Family != ""`, new: ``,
 		tests: "^TestScripts$/^undo_confirm$",
 	},
 	{

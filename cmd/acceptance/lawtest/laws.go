@@ -72,14 +72,13 @@ func failureChangesNothing(e *event) string {
 }
 
 // staysInBounds checks that housekeeping changes no data, and that other commands change only their
-// column family. An undo without --key reverts whole transactions.
+// column family. Without one, an undo reverts whole transactions.
 func staysInBounds(e *event) string {
 	if e.is("compact", "config", "repair", "send", "snapshot", "rekey") || e.has("--keep-current", "--dismiss") {
 		return difference(e.meaning(e.before.data), e.meaning(e.after.data))
 	}
 	coversAll := e.step.family == "" && (e.is("undo", "redo", "sync", "conflicts") || e.has("--replace"))
-	revertsWholeTxs := e.is("redo") || (e.is("undo") && !e.has("--key"))
-	if coversAll || revertsWholeTxs {
+	if coversAll {
 		return ""
 	}
 	isOutside := func(n name) bool { return n.family != e.step.family }
