@@ -1,33 +1,30 @@
 package manifest
 
-import "kvsh/engine/setting"
+import (
+	"time"
+
+	"kvsh/engine/setting"
+)
 
 // KeepSettingsOf prepares m, which has the settings of a snapshot, to replace the database whose
-// manifest is old. The settings that the user has set there stay, because going back to older data
-// must not undo a later choice of how to protect it.
+// manifest is old. Going back to older data must not weaken how that data is protected, so fsync and
+// history.keep stay as they are in old. The setting replica is not kept, because a restore is a
+// write.
 //
-// A manifest does not store a default, so a setting that the user has reset since the snapshot
-// looks like one that was never set. The snapshot of the same database therefore cannot make a
-// setting weaker than its default. The setting replica is not kept, because a restore is a write.
+// There is one exception. If nobody has chosen history.keep in old, a longer value in the snapshot
+// applies. A job may have begun a new database in place of a lost one, for example.
 func (m *Manifest) KeepSettingsOf(old *Manifest) {
-	isSameDatabase := old.Ident.ID == m.Ident.ID
+	m.Set(setting.Fsync, old.Setting(setting.Fsync, ""))
 
-	// Every value of fsync that is stored is weaker than the default.
-	if fsync := old.Setting(setting.Fsync, ""); fsync != "" || isSameDatabase {
-		m.Set(setting.Fsync, fsync)
-	}
-
-	current, saved := old.Setting(setting.Keep, ""), m.Setting(setting.Keep, "")
-	switch {
-	case current == setting.StoredFeedKeep && saved != "" && !isSameDatabase:
-		// The job of a lost feed has begun a new database, whose retention nobody has chosen.
-	case current != "", isSameDatabase && isBelowDefaultKeep(saved):
+	current := old.Setting(setting.Keep, "")
+	isChosen := current != "" && current != setting.StoredFeedKeep
+	if isChosen || m.keepSpan() < old.keepSpan() {
 		m.Set(setting.Keep, current)
 	}
 }
 
-// isBelowDefaultKeep reports whether a stored value of history.keep is shorter than the default.
-func isBelowDefaultKeep(stored string) bool {
-	keep, err := setting.ParseKeep(stored)
-	return err == nil && keep < setting.DefaultKeepSpan
+// keepSpan returns the setting history.keep as a duration, or 0 if it is invalid.
+func (m *Manifest) keepSpan() time.Duration {
+	keep, _ := setting.ParseKeep(m.Setting(setting.Keep, setting.DefaultKeep))
+	return keep
 }
