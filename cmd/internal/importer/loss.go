@@ -104,7 +104,12 @@ func (in *Input) lostColumns() *loss {
 		accept.Flags = []string{"--omit", listOfNames(dropped)}
 	}
 	keep := files.Suggestion{Text: "to store all fields, as JSON", Flags: []string{"--key", "key"}}
-	return &loss{"the input has more than keys and values (" + in.records.DescribeDroppedFields("") + ")", []files.Suggestion{keep, accept}}
+	ways := []files.Suggestion{keep, accept}
+	if in.records.MayBeMap() {
+		asMap := files.Suggestion{Text: "if each field is a key", Flags: []string{"--format", "jsonmap"}}
+		ways = []files.Suggestion{keep, asMap, accept}
+	}
+	return &loss{"the input has more than keys and values (" + in.records.DescribeDroppedFields("") + ")", ways}
 }
 
 // listOfNames returns the value of --omit that stands for the given top-level fields.
