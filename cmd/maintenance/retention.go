@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"kvsh/cmd/internal/cmdline/families"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/session"
@@ -74,14 +77,21 @@ func (r retention) announce(ctx context.Context, s *session.Session, store dbcon
 
 // announceSetting is like announce for a new value of history.keep, which takes effect with later
 // writes. An ambiguous value is announced unless -q is set. Any other value is announced only at a
-// terminal, and only if it keeps less than the current setting.
-func (r retention) announceSetting(ctx context.Context, s *session.Session, db setting.Store) error {
+// terminal, and only if it keeps less than the current setting. Such a value is refused if a column
+// family is selected, because the other families would lose history too.
+func (r retention) announceSetting(c *cobra.Command, s *session.Session, db setting.Store) error {
+	ctx := c.Context()
 	store, err := s.DB.Open(dbconn.ToRead)
 	if err != nil || r.span == setting.Forever {
 		return err
 	}
 	current, err := setting.KeepOf(ctx, db)
 	keepsAsMuch := err == nil && r.span >= current
+	if !keepsAsMuch {
+		if err := families.Check(c, s, "a shorter history.keep applies to"); err != nil {
+			return err
+		}
+	}
 	if keepsAsMuch && !r.isAmbiguous() {
 		return nil
 	}

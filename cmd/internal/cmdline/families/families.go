@@ -13,26 +13,52 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/message/exit"
+	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
 )
 
-// CheckFlag returns an error if the line of a command that works on all column families has --cf,
-// and the database has other families. effect begins the message, as in "hash covers". The family
-// of a whole script or shell is accepted, because it was not chosen for this command.
-func CheckFlag(c *cobra.Command, s *session.Session, effect string) error {
-	if !c.Flags().Changed("cf") || !affectsOthers(c, s) {
+// Check returns an error if a column family is selected for a command that copies or changes all of
+// them, and the database has other families. effect begins the message, as in "a snapshot has".
+// instead has the commands that do keep to the family, each with its label.
+func Check(c *cobra.Command, s *session.Session, effect string, instead ...notice.Command) error {
+	if !IsSelected(c, s) || !affectsOthers(c, s) {
 		return nil
 	}
-	return exit.Usagef("%s all column families, not just the one given with --cf", effect).
-		WithHint("if that is what you want, leave out --cf")
+	return Refusal(c, effect, instead...)
 }
 
-// affectsOthers reports whether the database has other column families than the one given with --cf.
+// CheckFlag is Check for a command that neither copies nor removes data, such as hash. It accepts the
+// family of a whole script or shell, because that was not chosen for this command.
+func CheckFlag(c *cobra.Command, s *session.Session, effect string) error {
+	if !c.Flags().Changed("cf") {
+		return nil
+	}
+	return Check(c, s, effect)
+}
+
+// IsSelected reports whether the line has --cf, or its script or shell has selected a column family.
+func IsSelected(c *cobra.Command, s *session.Session) bool {
+	return c.Flags().Changed("cf") || s.Settings.Family != ""
+}
+
+// Refusal returns the error of Check. Its hint does not offer the line without --cf as a command,
+// because that line may leak or remove the data that the user meant to spare.
+func Refusal(c *cobra.Command, effect string, instead ...notice.Command) *exit.Error {
+	err := exit.Usagef("%s all column families, not just the selected one", effect)
+	err.Hint = notice.Note("to cover all families, leave out --cf", instead...)
+	if !c.Flags().Changed("cf") {
+		deselect := []notice.Command{notice.Written(".set cf ''")}
+		err.Hint = notice.Note("to cover all families, run this first", append(deselect, instead...)...)
+	}
+	return err
+}
+
+// affectsOthers reports whether the database has other column families than the selected one.
 func affectsOthers(c *cobra.Command, s *session.Session) (found bool) {
-	if !dbpath.IsURL(s.Path()) {
+	if dbpath.IsDatabase(s.Path()) {
 		return HasOthers(c.Context(), s.Path(), s.Settings.Family)
 	}
 	err := s.DB.View(c.Context(), func(tx engine.Tx) error {
