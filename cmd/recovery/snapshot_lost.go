@@ -76,22 +76,25 @@ func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, ta
 	if !ok || wasEmptyToo {
 		return nil
 	}
-	return standInError(s.Path(), predecessor.Path)
+	return standInError(s.Path(), predecessor)
 }
 
 // standInError returns the error of checkIsNoStandIn for the database at path and the snapshot of
 // its predecessor. The hint may be read hours later, when the database has data again. So it
 // suggests only a plain restore, which never overwrites data.
-func standInError(path, snapshot string) error {
+func standInError(path string, snapshot backups.Backup) error {
 	// A server accepts a restore if the database has no keys, but a directory must be moved away.
 	remedy := "move the empty one away, and restore"
 	if dbpath.IsURL(path) {
 		remedy = "restore it"
+		if backups.HasHistory(snapshot.Info) {
+			remedy = "restore it with --history to a new name, or give up its history and restore it here"
+		}
 	}
 	advice := "to start afresh, move the old snapshots to another directory; if that database was lost, " + remedy
 	return &exit.Error{
 		Code: exit.IO,
-		Msg:  fmt.Sprintf("nothing was saved: %s has never been written to, and %s is of an earlier database at that path", path, snapshot),
-		Hint: notice.Note(advice, notice.Sh("kvsh", dbpath.Absolute(path), "restore", dbpath.Absolute(snapshot))),
+		Msg:  fmt.Sprintf("nothing was saved: %s has never been written to, and %s is of an earlier database at that path", path, snapshot.Path),
+		Hint: notice.Note(advice, notice.Sh("kvsh", dbpath.Absolute(path), "restore", dbpath.Absolute(snapshot.Path))),
 	}
 }

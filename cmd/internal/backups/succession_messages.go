@@ -9,6 +9,7 @@ import (
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/message/quote"
+	"kvsh/engine/backup"
 	"kvsh/engine/ospath"
 	"kvsh/format"
 )
@@ -62,11 +63,32 @@ func waysOut(path string, l *life, lost Backup) notice.Notice {
 	}
 	if dbpath.IsURL(path) {
 		// A server has no --replace. The database stays the new one, so the snapshots must go too.
-		return notice.Note("if the earlier database was lost, copy its keys back, in each column family", restore("--all"),
+		text := "copy its keys back, in each column family"
+		if HasHistory(lost.Info) {
+			text = "restore that file with --history to a new name, or give up its history and " + text
+		}
+		return notice.Note("if the earlier database was lost, "+text, restore("--all"),
 			afresh.WithLabel(notice.Indent+"after that, or to start afresh, move its snapshots away"))
 	}
-	return notice.Note("check that its disk is mounted; if the earlier database was lost, put it back", restore("--replace"),
+
+	text, putBack := "put it back", restore("--replace")
+	if HasHistory(lost.Info) {
+		text, putBack = "stop the programs that use this one, and put it back", putBackWithHistory(path, l, lost)
+	}
+	return notice.Note("check that its disk is mounted; if the earlier database was lost, "+text, putBack,
 		afresh.WithLabel(notice.Indent+"or, to start afresh, move its snapshots away"))
+}
+
+// putBackWithHistory returns a command that moves the database at path aside, and restores lost in
+// its place. restore --replace would leave out the history. If path is a link, the link stays.
+//
+// The name for the database is the same every night, and nothing is moved if it is taken. So if the
+// user runs the command again, it retries a restore that has failed, and otherwise changes nothing.
+func putBackWithHistory(path string, l *life, lost Backup) notice.Command {
+	db := dbpath.Canonical(path)
+	aside := backup.KeptName(db, l.first.time)
+	return notice.Written(fmt.Sprintf("test -e %[1]s || mv %[2]s %[1]s; kvsh -d %[2]s restore %[3]s",
+		quote.ForSh(aside), quote.ForSh(db), quote.ForSh(dbpath.Absolute(lost.Path))))
 }
 
 // moveAwayCommand returns a command that moves the snapshots of all the predecessors of l into a
