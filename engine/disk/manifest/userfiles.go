@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"bytes"
 	"compress/gzip"
 	"errors"
 	"io"
@@ -162,9 +161,8 @@ func RemoveStrayCopies(dir *vfs.Dir, folder string) error {
 // snapshot is a backup, and not a stray copy.
 func isStrayCopy(dir *vfs.Dir, path string) bool {
 	head := readHead(dir, path)
-	const kindOffset = 48 // in the header of a table
-	if bytes.HasPrefix(head, []byte(table.Magic)) && len(head) > kindOffset {
-		return table.Kind(head[kindOffset]) != table.KindSnapshot
+	if kind, isTable := table.KindOf(head); isTable {
+		return kind != table.KindSnapshot
 	}
 
 	// The first record may be cut off, so its checksum cannot be used. Test whether its revision is

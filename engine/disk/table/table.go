@@ -112,6 +112,14 @@ const (
 	KindSnapshot Kind = 4 // a backup: everything up to one revision
 )
 
+// KindOf returns the kind of the table whose file begins with head, without verifying the header.
+func KindOf(head []byte) (_ Kind, isTable bool) {
+	if !bytes.HasPrefix(head, []byte(Magic)) || len(head) <= headerKindAt {
+		return 0, false
+	}
+	return Kind(head[headerKindAt]), true
+}
+
 // Assigned is the revision, stamp and origin of all versions of a table that was written before its
 // transaction had a revision. A bulk load does that: it writes its tables first, and then commits
 // them. For other tables, Assigned is zero.

@@ -24,11 +24,12 @@ import (
 )
 
 // The files of a database can hold transactions that are not part of it. repair.Remnant calls such
-// a place a remnant, and there are three kinds:
+// a place a remnant, and there are four kinds:
 //
-//	torn tail    an unfinished write at the end of the log, as a crash leaves it
-//	quarantined  a file in quarantine/, to which the next writer moves a torn tail
-//	stray log    a log file under a foreign name, such as a "conflicted copy" of Dropbox
+//	torn tail        an unfinished write at the end of the log, as a crash leaves it
+//	quarantined      a file in quarantine/, to which the next writer moves a torn tail
+//	stray log        a log file under a foreign name, such as a "conflicted copy" of Dropbox
+//	abandoned table  a temporary file of a killed import; --uncommitted alone shows it, by its name
 //
 // The user may want these writes back, so log shows them in two ways. ShowUncommitted implements
 // log --uncommitted, which lists them alone or as a script (uncommitted_redo.go).
@@ -46,6 +47,8 @@ type uncommittedTx struct {
 func (c uncommittedTx) hasHeader() bool { return c.Rev != 0 }
 
 func (c uncommittedTx) isQuarantined() bool { return c.remnant.Kind == repair.Quarantined }
+
+func (c uncommittedTx) isAbandonedTable() bool { return c.remnant.Kind == repair.AbandonedTable }
 
 // readUncommitted returns the transactions of some remnants, in the order of the remnants.
 func readUncommitted(ctx context.Context, remnants []repair.Remnant) (all []uncommittedTx, err error) {
@@ -76,6 +79,14 @@ func ShowUncommitted(ctx context.Context, s *session.Session, file string, reque
 		return err
 	}
 	hasSeveralFiles := len(remnants) > 1
+
+	// An unreadable table must not hide the transactions in the other files.
+	tables, tablesErr := repair.AbandonedTables(nil, s.Path())
+	if tablesErr != nil {
+		s.Warn("cannot tell whether a large write was interrupted: " + exit.Message(tablesErr))
+	}
+	remnants = append(remnants, tables...)
+
 	if file != "" {
 		remnants = selectRemnants(s.Path(), remnants, file)
 		if len(remnants) == 0 {
@@ -88,15 +99,23 @@ func ShowUncommitted(ctx context.Context, s *session.Session, file string, reque
 	if err != nil {
 		return err
 	}
-	if len(all) == 0 {
+	if len(all) == 0 && tablesErr == nil {
 		s.Note("no uncommitted transactions")
 	}
 
+	// An abandoned table has no writes to show, so it does not count as a file of the script.
+	isTable := func(r repair.Remnant) bool { return r.Kind == repair.AbandonedTable }
+	logFiles := len(slices.DeleteFunc(slices.Clone(remnants), isTable))
+
 	w := &CommitWriter{s: s, request: request, output: s.Options(), maxChanges: defaultMaxChanges}
 	switch {
-	case w.output.IsKvshScript() && len(remnants) > 1:
-		return severalFilesError(len(remnants), redoAdvice(all, hasSeveralFiles))
+	case w.output.IsKvshScript() && logFiles > 1:
+		return severalFilesError(logFiles, redoAdvice(all, hasSeveralFiles))
 	case w.output.IsKvshScript():
+		if i := slices.IndexFunc(all, uncommittedTx.isAbandonedTable); i >= 0 {
+			s.Alert("the script lacks the writes in " + all[i].File + "; " + abandonedTableAdvice)
+		}
+		all = slices.DeleteFunc(all, uncommittedTx.isAbandonedTable)
 		return writeRedoScript(ctx, s, all, hasSeveralFiles)
 	case w.output.IsShScript():
 		return exit.Usagef("--uncommitted: mode env cannot mark what is incomplete; use -m kvsh")
@@ -120,8 +139,15 @@ func ShowUncommitted(ctx context.Context, s *session.Session, file string, reque
 	if slices.ContainsFunc(shown, uncommittedTx.isQuarantined) {
 		s.Note("to end these notices, delete the files in quarantine/ once you have reviewed them")
 	}
+	if slices.ContainsFunc(shown, uncommittedTx.isAbandonedTable) {
+		s.Note(abandonedTableAdvice)
+	}
 	return nil
 }
+
+// abandonedTableAdvice does not say that the write is lost; see repair.AbandonedTables.
+const abandonedTableAdvice = "a large write, such as an import, was interrupted; " +
+	"run it again unless log shows all of it. compact removes its files"
 
 // severalFilesError refuses to write one script for several files. advice has the command for each
 // file, and is zero if none of them has a readable write.
@@ -302,6 +328,11 @@ func (w *CommitWriter) writeUncommittedSince(t time.Time) {
 // writeUncommitted writes an uncommitted transaction for people. A red "!" in the left margin sets
 // it apart from the committed transactions.
 func (w *CommitWriter) writeUncommitted(c uncommittedTx) {
+	if c.isAbandonedTable() {
+		w.writeAbandonedTable(c)
+		return
+	}
+
 	bar := terminal.Paint(&w.output, terminal.Red, "!")
 	fmt.Fprintln(w.s.Data, terminal.Paint(&w.output, terminal.Red, "! NOT COMMITTED")+"  "+format.Safe(c.location()))
 	for _, fact := range c.facts() {
@@ -323,6 +354,10 @@ func (w *CommitWriter) writeUncommitted(c uncommittedTx) {
 		fmt.Fprintln(w.s.Data, bar+" the bytes end within the next change, which begins:")
 		fmt.Fprintln(w.s.Data, bar+narrow.changeLine(c.Partial))
 	}
+}
+
+func (w *CommitWriter) writeAbandonedTable(c uncommittedTx) {
+	fmt.Fprintln(w.s.Data, terminal.Paint(&w.output, terminal.Red, "! INTERRUPTED")+"  "+format.Safe(c.File))
 }
 
 func (c uncommittedTx) location() string {

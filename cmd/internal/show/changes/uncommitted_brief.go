@@ -57,6 +57,11 @@ func (w *CommitWriter) writeUncommittedLines(list []uncommittedTx) {
 	}
 
 	for _, c := range list {
+		if c.isAbandonedTable() {
+			w.writeAbandonedTable(c)
+			continue
+		}
+
 		label := "!"
 		if c.hasHeader() && c.Bad != "" {
 			label = "! INCOMPLETE"
