@@ -8,6 +8,7 @@
 // arguments of any call. These functions set them:
 //
 //   - Session.WithMessage gives the commit a message, and its place in a script.
+//   - Session.WithOutline does so for a bulk write, whose message says what was run.
 //   - engine.WithReplaceCheck makes a bulk load call a function for each value that it would
 //     replace. The load writes nothing if the function fails.
 //   - dbconn.GuardLoads sets a replace check that refuses to replace a secret with plain text.

@@ -16,6 +16,10 @@ import (
 // placeMarker begins with NUL, which no argument of a process can contain.
 const placeMarker = "\x00at "
 
+// outlineMarker ends a stored message that is an Outline, after its Place if it has one. It equals
+// placeMarker, so that a program that knows only places does not show it as part of the message.
+const outlineMarker = placeMarker
+
 // A Place is where a command ends in a script, which is how far the script has got once that
 // command has committed. The zero Place stands for a command that is not in a file or on stdin.
 //
@@ -59,30 +63,35 @@ func (p Place) appendTo(text []byte) []byte {
 // WithMessage returns a context whose commits record --message, or else fallback, and s.Place. The
 // place is left out if the message leaves no room for it.
 func (s *Session) WithMessage(ctx context.Context, fallback string) context.Context {
-	return withPlace(ctx, cmp.Or(s.Settings.Message, fallback), s.Place)
+	return withPlace(ctx, cmp.Or(s.Settings.Message, fallback), s.Place, "")
 }
 
 // WithPlaceBefore is like WithMessage, for a command whose work goes on after its commit. The log
 // then says that the script has got up to that command, so a resumed script repeats just that one.
 func (s *Session) WithPlaceBefore(ctx context.Context) context.Context {
-	return withPlace(ctx, s.Settings.Message, s.PlaceBefore)
+	return withPlace(ctx, s.Settings.Message, s.PlaceBefore, "")
 }
 
-func withPlace(ctx context.Context, message string, place Place) context.Context {
+// withPlace returns a context whose commits store message, place and ending, in that order.
+func withPlace(ctx context.Context, message string, place Place, ending string) context.Context {
 	if place.IsZero() {
-		return engine.WithMessage(ctx, message)
+		return engine.WithMessage(ctx, message+ending)
 	}
 
 	stored := append(make([]byte, 0, 128), message...)
 	stored = place.appendTo(append(stored, placeMarker...))
+	stored = append(stored, ending...)
 	if len(stored) > engine.MaxMessageSize {
-		return engine.WithMessage(ctx, message)
+		return engine.WithMessage(ctx, message+ending)
 	}
 	return engine.WithMessage(ctx, string(stored))
 }
 
 // SplitMessage returns the two parts of a stored message. Either may be empty.
 func SplitMessage(stored string) (message, place string) {
-	message, place, _ = strings.Cut(stored, placeMarker)
+	message, place, _ = strings.Cut(strings.TrimSuffix(stored, outlineMarker), placeMarker)
 	return message, place
 }
+
+// IsOutline reports whether a stored message is the Outline of a bulk write, or of several.
+func IsOutline(stored string) bool { return strings.HasSuffix(stored, outlineMarker) }

@@ -19,11 +19,13 @@ import (
 
 // log --oneline describes each transaction in one line, without values:
 //
+//	3  2026-12-25 09:25:02  ada  import stock.csv -> set 30 keys
 //	2  2026-12-25 09:19:40  ada  del a, set c d (tidy up)
 //	1  2026-12-25 09:12:17  ada  set a b
 //
 // A summary counts the sets and the deletes of a transaction, and subject names their first few
-// keys if these fit on the line.
+// keys if these fit on the line. The session.Outline of a bulk write says more than its first keys,
+// so it comes first, and the summary gets only the room that is left.
 //
 // A large transaction, such as an import, is the hard case. Its changes are in table files, and the
 // log has only their number (record.Imported). Reading them can be slow or fail, so an overview may
@@ -254,21 +256,55 @@ func (w *CommitWriter) summaryLine(r record, o *overview, indent int) string {
 	author := cutToWidth(format.Safe(r.Author), w.output.Width/5) // A long host name would hide the rest.
 	w.revWidth = max(w.revWidth, len(rev))
 	w.authorWidth = max(w.authorWidth, format.Width(author))
-	padding := strings.Repeat(" ", w.authorWidth-format.Width(author))
-	line := fmt.Sprintf("%*s  %s  %s%s  ", w.revWidth, rev, when, author, padding)
+	start := fmt.Sprintf("%*s  %s  ", w.revWidth, rev, when)
 
 	width := math.MaxInt
 	if w.output.Width > 0 {
 		width = max(w.output.Width-indent, 1)
 	}
-	line = cutToWidth(line+subject(r, o, width-format.Width(line)), width)
+
+	// The author gives way to an outline that would be cut off.
+	const gap = "  "
+	room := width - format.Width(start+gap)
+	authorWidth, describe := w.authorWidth, subject
+	if session.IsOutline(r.Message) {
+		spare := room - format.Width(format.Safe(messageOf(r.Message)))
+		authorWidth, describe = min(authorWidth, max(spare, minAuthorWidth)), outlineSubject
+	}
+	author = cutToWidth(author, authorWidth)
+	padding := strings.Repeat(" ", authorWidth-format.Width(author))
+
+	line := cutToWidth(start+author+padding+gap+describe(r, o, room-authorWidth), width)
 	return strings.Replace(line, rev, terminal.Paint(&w.output, terminal.Yellow, rev), 1)
 }
 
 const (
 	maxNamesOnLine  = 3
 	minMessageWidth = 10 // the columns that a message keeps beside the name of a key
+	minAuthorWidth  = 5  // the columns that an author keeps beside an outline
 )
+
+// outlineSubject returns the outline of a bulk write, followed by the fullest description of its
+// changes that fits into room columns, if any does.
+func outlineSubject(r record, o *overview, room int) string {
+	var descriptions []string
+	count := o.changed
+	if o.hasSummary {
+		for names := maxNamesOnLine; names >= 0; names-- {
+			descriptions = append(descriptions, o.summary.describe(names))
+		}
+		count = o.summary.all.count
+	}
+	descriptions = append(descriptions, format.Plural(count, "key"))
+
+	outline := format.Safe(messageOf(r.Message))
+	for _, description := range descriptions {
+		if text := outline + " -> " + description; format.Width(text) <= room {
+			return text
+		}
+	}
+	return outline
+}
 
 // subject says what a transaction did, followed by the first line of its message. It names as many
 // keys as fit into room columns, up to maxNamesOnLine for each operation. The caller cuts off the
