@@ -39,6 +39,9 @@ type ScriptCommand struct {
 // Position is the place where the command begins.
 func (c ScriptCommand) Position() Position { return c.source.position(c.Words[0].Start) }
 
+// End is the place just after the last word of the command.
+func (c ScriptCommand) End() Position { return c.source.position(c.Words[len(c.Words)-1].End) }
+
 // Source returns the text that the offsets of the command's words refer to.
 func (c ScriptCommand) Source() string { return c.source.text }
 
@@ -48,15 +51,29 @@ type source struct {
 	name string
 	line int // number of the first line, from 1
 	text string
+
+	// lineStarts has the offset of each line after the first. With it, position does not search
+	// text, which would take quadratic time for a line with many commands.
+	lineStarts []int
+}
+
+func (s *source) setText(text string) {
+	s.text, s.lineStarts = text, nil
+	offset := 0
+	for line := range strings.Lines(text) {
+		if offset > 0 {
+			s.lineStarts = append(s.lineStarts, offset)
+		}
+		offset += len(line)
+	}
 }
 
 func (s source) position(offset int) Position {
-	before := s.text[:offset]
-	return Position{
-		Name:   s.name,
-		Line:   s.line + strings.Count(before, "\n"),
-		Column: offset - strings.LastIndexByte(before, '\n'),
+	earlierLines, _ := slices.BinarySearch(s.lineStarts, offset+1)
+	if earlierLines > 0 {
+		offset -= s.lineStarts[earlierLines-1]
 	}
+	return Position{Name: s.name, Line: s.line + earlierLines, Column: offset + 1}
 }
 
 // maxLineBytes limits the size of a source. It allows for the largest value (32 MiB) with each byte
@@ -146,7 +163,8 @@ func (s *Script) loadCommands() {
 
 	split := splitter{src: s.text.String(), grammar: ScriptGrammar, commands: s.commands[:0], words: s.words[:0], script: s}
 	err := split.runScript()
-	s.commands, s.current.text = split.commands, split.src
+	s.commands = split.commands
+	s.current.setText(split.src)
 
 	// A failure to read takes precedence over a syntax error, which the missing text may have
 	// caused.

@@ -4,7 +4,7 @@ package main
 var scriptMutants = []mutant{
 	{
 		name: "script: a command is placed at its first line", promise: "a killed script resumes exactly", file: "cmd/internal/shell/place.go",
-		old: "c.Position().Line + laterLines", new: "c.Position().Line + 0*laterLines",
+		old: "Line: end.Line", new: "Line: c.Position().Line",
 		tests: "^TestScripts$/^script_place$",
 	},
 	{

@@ -1,8 +1,6 @@
 package shell
 
 import (
-	"strings"
-
 	"kvsh/cmd/internal/session"
 	"kvsh/format/words"
 )
@@ -23,11 +21,10 @@ func (t *placeTracker) next(commands *words.Script, c words.ScriptCommand) sessi
 	}
 	t.commandsLeft--
 
-	upToEnd := c.Source()[:c.Words[len(c.Words)-1].End]
-	laterLines := strings.Count(upToEnd[c.Words[0].Start:], "\n")
-	place := session.Place{Script: t.script, Line: c.Position().Line + laterLines}
+	end := c.End()
+	place := session.Place{Script: t.script, Line: end.Line}
 	if t.commandsLeft > 0 {
-		place.Column = len(upToEnd) - (strings.LastIndexByte(upToEnd, '\n') + 1)
+		place.Column = end.Column - 1
 	}
 	return place
 }
