@@ -48,8 +48,8 @@ func TestReplaceKeepsACL(t *testing.T) {
 	setfacl, getfacl := testenv.Need(t, "setfacl"), testenv.Need(t, "getfacl")
 	for _, c := range []struct{ ofFile, ofDir, want string }{
 		{"u:2:r,g::-", "", "user::rw- user:2:r-- group::--- mask::r-- other::---"},
-		{"g::r", "u:1:r,g::r", "user::rw- user:1:r-- group::r-- mask::r-- other::---"},
-		{"u:2:-,u:300:r", "u:1:r,u:2:r,g:5:r", "user::rw- user:1:r-- user:2:--- user:300:r-- group::--- group:5:r-- mask::r-- other::---"},
+		{"g::r", "u:1:r,g::r", "user::rw- group::r-- other::---"},
+		{"u:2:-,u:300:r", "u:1:r,u:2:r,g:5:r", "user::rw- user:2:--- user:300:r-- group::--- mask::r-- other::---"},
 	} {
 		t.Chdir(t.TempDir())
 		replaceWithNothing(t, "out")

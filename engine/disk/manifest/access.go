@@ -153,15 +153,16 @@ func CopyMode(dir *vfs.Dir, model fs.FileInfo, modelPath string) error {
 }
 
 // KeepAccess gives a new file the group, the mode and the ACL of the file at oldPath, which it is
-// about to replace. The users and groups that the new file has inherited from a default ACL stay.
-// If the group cannot be set, the group of the new file gets no more access than all other users.
+// about to replace. It drops the entries that the new file has inherited from a default ACL,
+// because the owner may have removed them from the old file. If the group cannot be set, the group
+// of the new file gets no more access than all other users.
 func KeepAccess(f *os.File, old fs.FileInfo, oldPath string) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
 	}
 	mode := old.Mode().Perm()
-	list := aclAt(oldPath).withEntriesOf(aclAt(f.Name()))
+	list := aclAt(oldPath)
 
 	hasGroup := trySetGroup(f, info, groupOf(old))
 	if !hasGroup {
@@ -171,11 +172,9 @@ func KeepAccess(f *os.File, old fs.FileInfo, oldPath string) error {
 	// Without an ACL, the group bits were meant for the old group. With an ACL, they were meant as
 	// its mask. If the new file lacks that group or that ACL, the same bits would admit the wrong
 	// users.
-	areGroupBitsSafe := hasGroup
-	if list != nil {
-		areGroupBitsSafe = setACL(f.Fd(), list) == nil
-	}
-	if !areGroupBitsSafe {
+	aclErr := setACL(f.Fd(), list)
+	admitsWrongGroup := !hasGroup && list == nil
+	if aclErr != nil || admitsWrongGroup {
 		mode = limitGroupToOthers(mode)
 	}
 	return f.Chmod(mode)

@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"cmp"
 	"encoding/binary"
 	"io/fs"
 	"slices"
@@ -61,23 +60,4 @@ func (a acl) withGroupAtMost(limit fs.FileMode) acl {
 		}
 		return perm
 	})
-}
-
-// withEntriesOf returns a, plus the entries of other for users and groups that a does not list. If
-// either ACL is nil, it returns a.
-func (a acl) withEntriesOf(other acl) acl {
-	if len(a) < aclHeaderSize || len(other) < aclHeaderSize {
-		return a
-	}
-
-	// Linux requires the entries to be sorted by tag and ID. The sort is stable, so where both ACLs
-	// have an entry, the entry of a comes first and survives CompactFunc.
-	compare := func(x, y []byte) int {
-		le := binary.LittleEndian
-		return cmp.Or(cmp.Compare(le.Uint16(x), le.Uint16(y)), cmp.Compare(le.Uint32(x[4:]), le.Uint32(y[4:])))
-	}
-	both := slices.Concat(a[aclHeaderSize:], other[aclHeaderSize:])
-	entries := slices.SortedStableFunc(slices.Chunk([]byte(both), aclEntrySize), compare)
-	entries = slices.CompactFunc(entries, func(x, y []byte) bool { return compare(x, y) == 0 })
-	return slices.Concat(a[:aclHeaderSize], slices.Concat(entries...))
 }
