@@ -200,6 +200,8 @@ func IsReported(err error) bool {
 
 // Message returns the text to print for err, without the "kvsh: " prefix.
 func Message(err error) string {
+	text := separateJoined(err.Error(), err)
+
 	var signal SignalError
 	switch {
 	case errors.As(err, &signal):
@@ -207,9 +209,24 @@ func Message(err error) string {
 	case errors.Is(err, context.Canceled) && !errors.Is(err, engine.ErrUnknownOutcome):
 		return "interrupted"
 	case errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, engine.ErrUnknownOutcome):
-		return format.Safe(strings.Replace(err.Error(), context.DeadlineExceeded.Error(), "timed out", 1))
+		return format.Safe(strings.Replace(text, context.DeadlineExceeded.Error(), "timed out", 1))
 	}
-	return format.Safe(err.Error())
+	return format.Safe(text)
+}
+
+// separateJoined replaces the newlines that errors.Join has put into text, the message of err, with
+// semicolons. Any other newline is data, such as a part of a file name, and stays.
+func separateJoined(text string, err error) string {
+	switch err := err.(type) {
+	case interface{ Unwrap() error }:
+		return separateJoined(text, err.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, part := range err.Unwrap() {
+			text = strings.Replace(text, part.Error()+"\n", part.Error()+"; ", 1)
+			text = separateJoined(text, part)
+		}
+	}
+	return text
 }
 
 // A MissingKeyError wraps engine.ErrNotFound and records which key was missing.

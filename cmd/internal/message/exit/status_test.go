@@ -91,3 +91,12 @@ func TestExitCodes(t *testing.T) {
 		}
 	}
 }
+
+// Joined errors are printed on one line, while a newline within one of them stays visible.
+func TestMessageOfJoinedErrors(t *testing.T) {
+	inner := errors.Join(errors.New("open a\nb"), errors.New("second"))
+	err := fmt.Errorf("restore: %w", errors.Join(inner, errors.New("third")))
+	if got, want := Message(err), `restore: open a\nb; second; third`; got != want {
+		t.Errorf("Message(%q) = %q, want %q", err, got, want)
+	}
+}
