@@ -28,7 +28,8 @@ func noteSeveralAuthors(ctx context.Context, s *session.Session, r *undoRequest)
 	if r.Through <= r.Rev || r.Author != "" || s.Settings.Quiet { // -q would hide the note
 		return
 	}
-	if names := r.authorsBetween(ctx, s, r.Rev, r.Through); len(names) > 1 {
+	// The authors that were found before an error are enough for a note.
+	if names, _ := r.authorsBetween(ctx, s, r.Rev, r.Through); len(names) > 1 {
 		s.Note("the range has writes by " + session.JoinFirst(names, int64(len(names))) + "; --author reverts only one author's")
 	}
 }
@@ -44,10 +45,16 @@ func checkSplitTimes(ctx context.Context, s *session.Session, r *undoRequest) er
 	// Resolve the range again with both ends widened to whole seconds, and look at what that adds.
 	whole, err := spanQuery{text: r.span, isExact: true, coversPrintedTimes: true}.resolve(ctx, s)
 	if err != nil {
-		return nil // The exact range can still be reverted.
+		// If the wider range is merely outside the history, the exact one can still be reverted.
+		s.DB.FailCheck(err)
+		return nil
 	}
 
-	hasWrites := func(from, to engine.Rev) bool { return len(r.authorsBetween(ctx, s, from, to)) > 0 }
+	hasWrites := func(from, to engine.Rev) bool {
+		authors, err := r.authorsBetween(ctx, s, from, to)
+		s.DB.FailCheck(err)
+		return len(authors) > 0
+	}
 	lacksStart := whole.From < r.Rev && hasWrites(whole.From, r.Rev-1)
 	lacksEnd := whole.To > r.Through && hasWrites(max(whole.From, r.Through+1), whole.To)
 	if !lacksStart && !lacksEnd {
@@ -70,14 +77,13 @@ func checkSplitTimes(ctx context.Context, s *session.Session, r *undoRequest) er
 // authorsBetween returns the quoted and sorted names of the authors who have made selected writes
 // between two revisions, both inclusive. The log does not list the keys of a large transaction,
 // such as an import, so each of these counts as having selected keys.
-func (r *undoRequest) authorsBetween(ctx context.Context, s *session.Session, from, to engine.Rev) []string {
+func (r *undoRequest) authorsBetween(ctx context.Context, s *session.Session, from, to engine.Rev) ([]string, error) {
 	isSelected := func(w engine.Write) bool {
 		return r.Selects == nil || (w.Family == s.Settings.Family && r.Selects(w.Key))
 	}
 	authors := make(map[string]bool)
 
-	// Ignore errors, because the undo itself reports those that matter.
-	_ = changes.EachVisibleCommit(ctx, s, from, to, func(t *repair.Record) error {
+	err := changes.EachVisibleCommit(ctx, s, from, to, func(t *repair.Record) error {
 		hasAuthor := r.Author == "" || t.Author == r.Author
 		hasKeys := t.Imported > 0 || slices.ContainsFunc(t.Writes, isSelected)
 		if hasAuthor && hasKeys {
@@ -85,5 +91,5 @@ func (r *undoRequest) authorsBetween(ctx context.Context, s *session.Session, fr
 		}
 		return nil
 	})
-	return slices.Sorted(maps.Keys(authors))
+	return slices.Sorted(maps.Keys(authors)), err
 }

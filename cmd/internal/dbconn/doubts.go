@@ -1,10 +1,13 @@
 package dbconn
 
 import (
+	"errors"
+	"io/fs"
 	"slices"
 
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
+	"kvsh/engine"
 )
 
 // A doubt is a notice that the command line is probably not what the user meant, such as a filter
@@ -16,10 +19,15 @@ import (
 //
 // A refused command must have changed nothing. So once a command has written, its later doubts are
 // only printed.
+//
+// A check that looks for a doubt often reads the database. If that read fails, the check knows
+// neither that the line is right nor that it is wrong, so the command fails with the error of the
+// read (see FailCheck).
 
 // A commandState is what a Conn knows about the running command.
 type commandState struct {
 	held       []notice.Notice // see Hold
+	checkErr   error           // see FailCheck
 	isUnderway bool            // it is too late to refuse the command
 }
 
@@ -27,6 +35,22 @@ type commandState struct {
 // them. If there is no such write, they are dropped. A doubt among them refuses the
 // command, and a hint that follows the doubt becomes the hint of that error.
 func (c *Conn) Hold(notices ...notice.Notice) { c.command.held = append(c.command.held, notices...) }
+
+// FailCheck takes the error of a read that a check has made, which may be nil. If IsReadFailure holds
+// for it, it refuses the running command as a doubt would.
+func (c *Conn) FailCheck(err error) {
+	if c.RefusesDoubts() && c.command.checkErr == nil && IsReadFailure(err) {
+		c.command.checkErr = err
+	}
+}
+
+// IsReadFailure reports whether err says that stored data cannot be read, because of damage, the file
+// system or the server. A missing key, revision or database is no such failure.
+func IsReadFailure(err error) bool {
+	_, isOfFile := errors.AsType[*fs.PathError](err)
+	isUnreadableFile := isOfFile && !errors.Is(err, fs.ErrNotExist)
+	return isUnreadableFile || errors.Is(err, engine.ErrDamaged) || errors.Is(err, engine.ErrUnavailable)
+}
 
 // dropHeld drops all but the first n held notices.
 func (c *Conn) dropHeld(n int) {
@@ -56,10 +80,14 @@ func (c *Conn) StopRefusing() {
 	}
 }
 
-// Refusal returns an error with exit status 6 if a doubt refuses the running command.
+// Refusal returns an error with exit status 6 if a doubt refuses the running command, or the
+// error of a check that has failed.
 func (c *Conn) Refusal() error {
 	if !c.RefusesDoubts() {
 		return nil
+	}
+	if c.command.checkErr != nil {
+		return c.command.checkErr
 	}
 	notices := c.command.held
 	i := slices.IndexFunc(notices, func(n notice.Notice) bool { return n.IsDoubt })
@@ -76,11 +104,14 @@ func (c *Conn) Refusal() error {
 }
 
 // EndCommand returns the final result of a command that has returned err, and drops its held
-// notices. A refusal replaces a success or an error with status 1, such as a missing key.
+// notices. A refusal replaces a success or an error with status 1, such as a missing key. The error
+// of a check also replaces any verdict on the line, which may rest on a partial result.
 func (c *Conn) EndCommand(err error) error {
 	refusal := c.Refusal()
+	blamesLine := exit.Status(err) == exit.Usage || exit.Status(err) == exit.Refused
+	mayBeMisjudged := blamesLine && c.command.checkErr != nil
 	c.command = commandState{}
-	if refusal == nil || !exit.Outranks(refusal, err) {
+	if refusal == nil || (!mayBeMisjudged && !exit.Outranks(refusal, err)) {
 		return err
 	}
 	return &exit.Error{Err: refusal, DiscardsTx: exit.DiscardsTx(err)}

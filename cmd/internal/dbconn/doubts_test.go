@@ -99,3 +99,25 @@ func TestEndCommand(t *testing.T) {
 		t.Errorf("EndCommand(nil) after a write = %v, want nil", err)
 	}
 }
+
+// A check whose read has failed stops a write, and replaces any result that it may have misled.
+func TestFailCheck(t *testing.T) {
+	c := connect(t, "old")
+	for _, result := range []error{nil, exit.ErrNo, exit.Usagef("wrong"), exit.Refusedf("odd")} {
+		c.FailCheck(engine.ErrUnavailable)
+		if err := c.EndCommand(result); exit.Status(err) != exit.IO {
+			t.Errorf("EndCommand(%v) = %v, want the error of the read", result, err)
+		}
+	}
+
+	c.FailCheck(engine.ErrDamaged)
+	if err := c.EndCommand(writers["Update"](c)); exit.Status(err) != exit.Damaged || c.onDisk() != "old" {
+		t.Errorf("Update() = %v, k = %q; want the damage, and no write", err, c.onDisk())
+	}
+
+	c.FailCheck(engine.ErrNotFound)
+	c.FailCheck(engine.ErrNoDatabase)
+	if err := c.EndCommand(nil); err != nil {
+		t.Errorf("EndCommand(nil) after a missing key and database = %v, want nil", err)
+	}
+}

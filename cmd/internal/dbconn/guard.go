@@ -178,18 +178,18 @@ func (c *Conn) ValueToReplace(ctx context.Context, tx engine.Tx, key string) (va
 }
 
 // HasSecret reports whether one of the keys holds a secret, taking the writes of the open
-// transaction into account. A key that cannot be read counts as holding none.
+// transaction into account. A key that cannot be read may hold one, and so counts.
 func (c *Conn) HasSecret(ctx context.Context, keys []string) (found bool) {
-	_ = c.ViewCommitted(ctx, func(tx engine.Tx) error {
+	err := c.ViewCommitted(ctx, func(tx engine.Tx) error {
 		for _, key := range prefetch.All(tx, keys) {
 			view := tx
 			if c.tx != nil && c.tx.queued.has(c.options.Family, key) {
 				view = c.Family(c.tx.WithContext(ctx))
 			}
-			e, _ := view.Get(key)
-			found = found || secret.Is(e.Value)
+			e, err := view.Get(key)
+			found = found || secret.Is(e.Value) || IsReadFailure(err)
 		}
 		return nil
 	})
-	return found
+	return found || IsReadFailure(err)
 }

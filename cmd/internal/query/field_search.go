@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"strings"
@@ -71,14 +72,18 @@ func (sel *Selector) findKeyOfOperand(ctx context.Context, s *session.Session, t
 		return false
 	}
 
-	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) {
+	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) error {
 		r.Limit, r.KeysOnly = 0, true
 		for e, err := range tx.Scan(r) {
-			if err == nil && endsInOperand(e.Key) {
+			if err != nil {
+				return err
+			}
+			if endsInOperand(e.Key) {
 				found = strings.Clone(e.Key)
-				return
+				break
 			}
 		}
+		return nil
 	})
 	return found
 }
@@ -110,10 +115,12 @@ func (sel *Selector) sampleKinds(ctx context.Context, s *session.Session, add fu
 		maxLookups = maxKinds
 	}
 
-	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) {
+	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) error {
 		r.Limit = 1
+		var failure error
 		lookUp := func() (key string) {
 			for e, err := range tx.Scan(r) {
+				failure = cmp.Or(failure, err)
 				if err == nil {
 					add(e)
 					key = strings.Clone(e.Key)
@@ -136,6 +143,7 @@ func (sel *Selector) sampleKinds(ctx context.Context, s *session.Session, add fu
 			r.From = startOfNextKind(key, shared)
 			key = lookUp()
 		}
+		return failure
 	})
 }
 

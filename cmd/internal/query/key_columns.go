@@ -49,9 +49,10 @@ func (n *keyColumnNote) describes(key string, value []byte) bool {
 	return strings.HasPrefix(key, string(n.Prefix)) && !slices.ContainsFunc(n.Fields, isMissing)
 }
 
-// keyColumnNotes returns the notes on a column, except any that cannot be read.
+// keyColumnNotes returns the notes on a column. A read that fails also fails the command.
 func keyColumnNotes(s *session.Session, tx engine.Tx, column string) (notes []keyColumnNote) {
 	for e, err := range tx.In(keyColumnsFamily).Scan(notesOn(s, column)) {
+		s.DB.FailCheck(err)
 		var note keyColumnNote
 		if err == nil && json.Unmarshal(e.Value, &note) == nil {
 			notes = append(notes, note)
@@ -89,15 +90,19 @@ func NoteKeyColumn(ctx context.Context, s *session.Session, column, prefix strin
 // doubtKeyColumn fails the command if an import has made the keys in its range from the unseen field
 // name. It reports whether it has raised the doubt.
 func (sel *Selector) doubtKeyColumn(ctx context.Context, s *session.Session, name string) (isKeyColumn bool) {
-	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) {
+	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) error {
 		from := r.From
 		r.Limit, r.KeysOnly, r.Reverse = sampleSize, false, false
 		for _, note := range keyColumnNotes(s, tx, name) {
 			r.From = max(from, string(note.Prefix))
 			for e, err := range tx.Scan(r) {
-				isKeyColumn = isKeyColumn || (err == nil && note.describes(e.Key, e.Value))
+				if err != nil {
+					return err
+				}
+				isKeyColumn = isKeyColumn || note.describes(e.Key, e.Value)
 			}
 		}
+		return nil
 	})
 	if !isKeyColumn || (sel.Limit != 0 && sel.searchField(ctx, s, name) == present) {
 		return false

@@ -93,8 +93,7 @@ func (sel *Selector) otherMatch(ctx context.Context, s *session.Session) (other 
 	matches := r.Match
 	r.Match, r.Limit, r.KeysOnly = nil, maxKeys, true
 
-	// Ignore errors, which cost only the check.
-	_ = past.View(ctx, s.DB.Reader(), sel.At, func(tx engine.Tx) error {
+	err = past.View(ctx, s.DB.Reader(), sel.At, func(tx engine.Tx) error {
 		for e, err := range s.DB.Family(tx).Scan(r) {
 			if err != nil {
 				return err
@@ -106,5 +105,6 @@ func (sel *Selector) otherMatch(ctx context.Context, s *session.Session) (other 
 		}
 		return nil
 	})
+	s.DB.FailCheck(err)
 	return other
 }

@@ -56,7 +56,9 @@ func (e ErasedKeys) IsEmpty() bool { return len(e.listed) == 0 && !e.mayBeMore }
 // outcome completes the warning with what the command does about them, as in "restore leaves them
 // alone".
 func (s *Session) WarnOfErased(tx engine.Tx, isSelected func(family, key string) bool, outcome string) ErasedKeys {
-	erasures, _ := history.Erasures(tx) // the caller's own read reports the error
+	erasures, err := history.Erasures(tx)
+	s.DB.FailCheck(err) // Without the list, an erased key would pass for a deleted one.
+
 	erased := ErasedKeys{listed: make(map[dbconn.QueuedKey]bool)}
 	var names []string
 	for _, e := range erasures {
