@@ -2,7 +2,8 @@
 //
 // A column family is a separate key space within a database, and the flag --cf selects one. A user
 // who passes it to a command such as rekey may expect the other families to be left alone. That
-// matters only if the database has keys in another family, so this package checks that.
+// matters only if the database has keys in another family, so this package checks that. A database
+// that cannot be read may have such keys.
 package families
 
 import (
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
@@ -61,30 +63,30 @@ func affectsOthers(c *cobra.Command, s *session.Session) (found bool) {
 	if dbpath.IsDatabase(s.Path()) {
 		return HasOthers(c.Context(), s.Path(), s.Settings.Family)
 	}
-	err := s.DB.View(c.Context(), func(tx engine.Tx) error {
-		found = hasKeysOutside(tx, s.Settings.Family)
-		return nil
+	err := s.DB.View(c.Context(), func(tx engine.Tx) (err error) {
+		found, err = hasKeysOutside(tx, s.Settings.Family)
+		return err
 	})
-	return found && err == nil
+	s.DB.FailCheck(err)
+	return found || dbconn.IsReadFailure(err)
 }
 
-// HasOthers reports whether the local database at path has keys outside the given column family. It
-// returns false if the database cannot be read, so that a damaged database can still be restored.
+// HasOthers reports whether the local database at path has keys outside the given column family, or
+// cannot be read.
 func HasOthers(ctx context.Context, path, family string) (has bool) {
 	db, err := local.Open(path, local.Options{MustExist: true, ReadOnly: true})
 	if err != nil {
-		return false
+		return dbconn.IsReadFailure(err)
 	}
 	defer db.Close()
-	err = db.View(ctx, func(tx engine.Tx) error {
-		has = hasKeysOutside(tx, family)
-		return nil
+	err = db.View(ctx, func(tx engine.Tx) (err error) {
+		has, err = hasKeysOutside(tx, family)
+		return err
 	})
-	return has && err == nil
+	return has || dbconn.IsReadFailure(err)
 }
 
-// hasKeysOutside is HasOthers for a transaction. It returns false if a read fails.
-func hasKeysOutside(tx engine.Tx, family string) bool {
+func hasKeysOutside(tx engine.Tx, family string) (bool, error) {
 	families, err := query.FamiliesWithKeys(tx)
-	return err == nil && slices.ContainsFunc(families, func(name string) bool { return name != family })
+	return slices.ContainsFunc(families, func(name string) bool { return name != family }), err
 }
