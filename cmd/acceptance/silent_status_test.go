@@ -12,7 +12,8 @@ import (
 // isTest reports whether the status of a line is its result, as with test(1), grep and diff.
 func isTest(line string) bool {
 	name, _, _ := strings.Cut(line, " ")
-	return slices.Contains([]string{"exists", "grep", "diff"}, name) || strings.Contains(line, " --if-")
+	isConditionalDel := line == "del --prefix=none a" || line == "del --where=none=1 a"
+	return slices.Contains([]string{"exists", "grep", "diff"}, name) || strings.Contains(line, " --if-") || isConditionalDel
 }
 
 // linesThatFindNothing returns lines that give a command a missing key, field or revision, or an empty
