@@ -30,6 +30,10 @@ type Word struct {
 	Start  int  // byte offset in the source of its first byte, quotes included
 	End    int  // byte offset after its last byte
 	Quoted bool // it begins with a quote
+
+	// InDoubleQuotes is the number of bytes at the end of Text that stood in double quotes after an
+	// =. It is 3 for name="Ada".
+	InDoubleQuotes int
 }
 
 // A Redirect says where the shell sends the data of a command.
@@ -293,6 +297,9 @@ func (s *splitter) readWord() (Word, error) {
 		switch {
 		case isQuote(c) && isBare && !s.shQuoting:
 			part, err = s.readQuotedValue(w.Start)
+			if c == '"' {
+				w.InDoubleQuotes = len(part)
+			}
 		case c == '\'':
 			part, err = s.readSingleQuoted()
 			w.Quoted = true
