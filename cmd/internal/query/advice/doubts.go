@@ -291,10 +291,10 @@ func SkippedHint(name string, class field.Class, skipped field.Tally, anyRead bo
 
 	// Suggest a glob for all values like the example, if that leaves out the example itself.
 	exclusion := name + `!="` + skipped.Text + `"`
-	hasOtherCharacters := strings.Trim(skipped.Text, "0123456789.eE+-") != ""
+	hasOtherCharacters := strings.Trim(skipped.Text, "0123456789 .eE+-") != ""
 	switch {
 	case class == field.NumberClass && hasOtherCharacters:
-		exclusion = name + "!=*[!0-9.eE+-]*"
+		exclusion = name + "!=*[!0-9 .eE+-]*"
 	case class == field.TimeClass && slashedDate().MatchString(skipped.Text):
 		exclusion = name + " not in ?/*,??/*"
 	}
