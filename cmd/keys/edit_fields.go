@@ -192,7 +192,7 @@ func editKeys(ctx context.Context, s *session.Session, keys []string, changes fi
 	})
 
 	if missing, ok := errors.AsType[*exit.MissingKeyError](err); ok && !exit.DiscardsTx(err) {
-		hint := "edit --set changes only existing records; set -F creates one"
+		hint := "edit --set changes only existing records; set -F FIELD KEY VALUE creates one"
 		if prefix, hasStar := strings.CutSuffix(missing.Key, "*"); hasStar && !strings.ContainsAny(prefix, "*?[") {
 			hint = "for all keys that match, use " + selectionForGlob(missing.Key)
 		}
