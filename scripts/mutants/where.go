@@ -99,6 +99,21 @@ var refusalMutants = []mutant{
 		tests: "^TestScripts$/^wrong_answers$",
 	},
 	{
+		name: "where: 1.1 may not be 1.10", promise: "del deletes only what was meant", file: "format/field/compare.go",
+		old: `return true, TrailingZeros`, new: `return true, doubt`,
+		tests: "^TestScripts$/^where_versions$",
+	},
+	{
+		name: "where: a plain value may be a version", promise: "del deletes only what was meant", file: "cmd/internal/query/eval/machine.go",
+		old: `if equatesWhole &&`, new: `if false && equatesWhole &&`,
+		tests: "^TestScripts$/^where_versions$",
+	},
+	{
+		name: "where: typed double quotes mean the text", promise: "del deletes only what was meant", file: "cmd/internal/query/warn.go",
+		old: `where.restoreQuotes(s.Written)`, new: `where.restoreQuotes(nil)`,
+		tests: "^TestScripts$/^quoted_value$",
+	},
+	{
 		name: "where: a skipped figure fails", promise: "a query is right, or fails", file: "cmd/internal/query/notes.go",
 		old: `!skipped.MayHoldNumbers()`, new: `true`,
 		tests: "^TestScripts$/^wrong_answers$",
