@@ -17,7 +17,7 @@ import (
 const placeMarker = "\x00at "
 
 // outlineMarker ends a stored message that is an Outline, after its Place if it has one. It equals
-// placeMarker, so that a program that knows only places does not show it as part of the message.
+// placeMarker, so that a program that knows only places shows the message without it.
 const outlineMarker = placeMarker
 
 // A Place is where a command ends in a script, which is how far the script has got once that

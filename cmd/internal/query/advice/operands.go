@@ -315,7 +315,7 @@ func EmptyFields(tree *syntax.Tree, observed *eval.Observations) (all []Problem)
 			all = append(all, Problem{
 				Text:     describeSelectedEmpty(&observed.Tests[test.ID]),
 				Hint:     "to leave out the empty fields",
-				Commands: []notice.Command{corrected(withoutEmptyFields), corrected(withEmptyFields).WithLabel("to select them too")},
+				Commands: []notice.Command{corrected(withoutEmptyFields), corrected(withEmptyFields).WithLabel(notice.Indent + "to select them too")},
 			}.about(test))
 		}
 	}
