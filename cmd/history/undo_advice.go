@@ -33,7 +33,7 @@ func noteNumericKey(ctx context.Context, s *session.Session, number string) {
 	if err != nil || last.Rev == 0 {
 		return
 	}
-	commands := []notice.Command{notice.Run("redo"), notice.Run(s.UndoKey(number)...)}
+	commands := []notice.Command{notice.Run(s.InFamily("redo")...), notice.Run(s.UndoKey(number)...)}
 	// A dry run has written nothing, so there is nothing to redo.
 	if s.Settings.DryRun {
 		commands = commands[1:]
@@ -103,9 +103,9 @@ func warnOfSkippedSync(s *session.Session, rev engine.Rev, hasWritten bool) {
 	if rev == 0 {
 		return
 	}
-	commands := []notice.Command{notice.Run("undo", "--rev", fmt.Sprint(rev))}
+	commands := []notice.Command{notice.Run(s.InFamily("undo", "--rev", fmt.Sprint(rev))...)}
 	if hasWritten {
-		commands = slices.Insert(commands, 0, notice.Run("redo"))
+		commands = slices.Insert(commands, 0, notice.Run(s.InFamily("redo")...))
 	}
 	s.Warn(fmt.Sprintf("undo passes over rev %d, which came from a sync", rev))
 	s.Tell(notice.Note("to revert the sync instead", commands...))

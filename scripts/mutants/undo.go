@@ -104,7 +104,7 @@ var undoMutants = []mutant{
 	},
 	{
 		name: "undo: a hint repeats the family", promise: "a printed command reverts no other keys", file: "cmd/history/undo_flags.go",
-		old: "words = s.InFamily(words...)", new: "_ = words",
+		old: "notice.Run(s.InFamily(words...)...)", new: "notice.Run(words...)",
 		tests: "^TestScripts$/^undo_range$",
 	},
 }
