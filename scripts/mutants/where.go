@@ -109,8 +109,8 @@ var refusalMutants = []mutant{
 		tests: "^TestScripts$/^where_versions$",
 	},
 	{
-		name: "where: typed double quotes mean the text", promise: "del deletes only what was meant", file: "cmd/internal/query/warn.go",
-		old: `where.restoreQuotes(s.Written)`, new: `where.restoreQuotes(nil)`,
+		name: "where: typed double quotes mean the text", promise: "del deletes only what was meant", file: "cmd/internal/shell/conditions.go",
+		old: `w.InDoubleQuotes == 0 ||`, new: `true ||`,
 		tests: "^TestScripts$/^quoted_value$",
 	},
 	{
