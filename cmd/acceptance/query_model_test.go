@@ -417,7 +417,8 @@ var paddedFraction = regexp.MustCompile(`\.\d*[1-9]0+$`)
 
 // checkGroups checks the groups of a field that has only numbers or only times.
 func checkGroups(t *testing.T, run queryRunner, rows []queryRow) {
-	// A string such as "3.10" may be a version, so it has a group of its own, after that of 3.1.
+	// A string such as "3.10" may be a version, so it gets its own group, which follows the
+	// group for 3.1.
 	asVersion := func(d datum) string {
 		if strings.HasPrefix(d.json, `"`) && paddedFraction.MatchString(d.text) {
 			return d.text
