@@ -24,7 +24,6 @@ const (
 	BoolCell                    // true or false in JSON
 	BoolTextCell                // the text true or false, in any case
 	PlaceholderCell             // what tables write for an unknown number, such as NA
-	AmountCell                  // a number that is formatted for people, such as 1,200, $5 or 45%
 	TextCell                    // anything else, including arrays and objects
 
 	CellCount // the number of kinds
@@ -50,24 +49,11 @@ func CellOf(v Value) Cell {
 		return d.cell()
 	case isPlaceholder(text):
 		return PlaceholderCell
-	case isAmount(text):
-		return AmountCell
 	}
 	if _, ok := v.Bit(); ok {
 		return BoolTextCell
 	}
 	return TextCell
-}
-
-// isAmount reports whether text would be a number without its padding, commas, currency symbol and
-// percent sign. Unlike looksNumeric (tally.go), it rejects dates, times and versions.
-func isAmount(text []byte) bool {
-	digits := bytes.TrimLeft(text, " +-$€£¥")
-	if len(digits) == 0 || !isDigit(digits[0]) {
-		return false
-	}
-	digits = bytes.TrimRight(digits, " %$€£¥")
-	return IsNumber(bytes.ReplaceAll(digits, []byte(","), nil))
 }
 
 // cell classifies a parsed number. For an integer, d.point is the number of its digits.

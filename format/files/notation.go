@@ -18,7 +18,13 @@ import (
 // converted here.
 
 // IsAmount reports whether Decimal, with either mark, can convert a text.
-func IsAmount(text string) bool { return notation.IsAmount([]byte(text)) }
+func IsAmount(text []byte) bool { return notation.IsAmount(text) }
+
+// IsDate reports whether Dates, with either order, can convert a text.
+func IsDate(text []byte) bool { return notation.IsDate(text) }
+
+// PlainNumbers returns the numbers that an amount may stand for, such as 1200.50 for $1,200.50.
+func PlainNumbers(amount []byte) [][]byte { return notation.PlainNumbers(amount) }
 
 // NeedsSurvey reports whether Survey must read the input before it is imported.
 func (o *ImportOptions) NeedsSurvey() bool { return o.Decimal != "" || o.Dates != "" }

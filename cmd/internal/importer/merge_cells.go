@@ -208,7 +208,7 @@ func (m *merger) assignCell(key []byte, cell field.Value, dest destination) erro
 
 	name := quote.Word(m.table.columns[dest.column])
 	misfit := &exit.Error{Code: exit.BadInput, Msg: fmt.Sprintf("field %s: %s %s", name, format.QuoteStart(cell.Text()), problem)}
-	if mayBeNumber && files.IsAmount(string(cell.Text())) {
+	if mayBeNumber && files.IsAmount(cell.Text()) {
 		return misfit.WithHint("--decimal . (1,200.50) or --decimal , (1.200,50) converts such cells; check the others with --dry-run --diff")
 	}
 	return misfit

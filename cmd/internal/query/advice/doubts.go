@@ -12,7 +12,6 @@ import (
 	"kvsh/cmd/internal/query/syntax"
 	"kvsh/format"
 	"kvsh/format/field"
-	"kvsh/format/files"
 )
 
 // A field.Doubt is a reason why one comparison may not be what the user meant, such as "NA" against
@@ -284,7 +283,7 @@ func SkippedHint(name string, class field.Class, skipped field.Tally, anyRead bo
 	}
 
 	conversion := cmp.Or(ConversionHint(skipped, source), "kvsh reads numbers like 1200.5 and times like 2026-11-03")
-	if !anyRead || (class == field.NumberClass && files.IsAmount(exampleOf(skipped))) {
+	if !anyRead || (class == field.NumberClass && FormOf(skipped) == AmountForm) {
 		// Leaving out amounts such as 1,200 would drop the largest values of the field.
 		return conversion
 	}
@@ -292,10 +291,11 @@ func SkippedHint(name string, class field.Class, skipped field.Tally, anyRead bo
 	// Suggest a glob for all values like the example, if that leaves out the example itself.
 	exclusion := name + `!="` + skipped.Text + `"`
 	hasOtherCharacters := strings.Trim(skipped.Text, "0123456789 .eE+-") != ""
+	firstSlash := strings.IndexByte(skipped.Text, '/')
 	switch {
 	case class == field.NumberClass && hasOtherCharacters:
 		exclusion = name + "!=*[!0-9 .eE+-]*"
-	case class == field.TimeClass && slashedDate().MatchString(skipped.Text):
+	case class == field.TimeClass && (firstSlash == 1 || firstSlash == 2):
 		exclusion = name + " not in ?/*,??/*"
 	}
 	return conversion + "; to leave such values out, add -w " + quote.ForSh(exclusion)

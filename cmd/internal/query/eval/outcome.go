@@ -5,6 +5,7 @@ import (
 
 	"kvsh/cmd/internal/query/syntax"
 	"kvsh/format/field"
+	"kvsh/format/files"
 )
 
 // An Outcome is the result of a test, such as total>100, for one entry. Beside true or false, it
@@ -89,10 +90,23 @@ func (o *Outcome) addIncomparable(term *syntax.Term, v field.Value) {
 	if clearlyDiffers(term, v, field.Incomparable) {
 		return
 	}
-	if term.Operand.IsSpelledAs(v) || (term.Operand.MayBeTime() && isDateInOtherFormat(v.Text())) {
+	if isSpelledAs(term.Operand, v) || (term.Operand.MayBeTime() && isDateInOtherFormat(v.Text())) {
 		o.missesMatch = true
 		o.setDoubt(field.Incomparable, v)
 	}
+}
+
+// isSpelledAs reports whether v would equal a number without its currency and its separators. So
+// 1200 is spelled as "$1,200.00" and as "1.200,00 €", and 20261101 as the date 2026-11-01.
+func isSpelledAs(operand *field.Operand, v field.Value) bool {
+	if operand.Class() != field.NumberClass {
+		return false
+	}
+	isOperand := func(number []byte) bool {
+		order, doubt := operand.Compare(field.Value{Kind: field.Number, Raw: number})
+		return order == 0 && doubt != field.Incomparable
+	}
+	return operand.IsDigitsOfDate(v) || slices.ContainsFunc(files.PlainNumbers(v.Text()), isOperand)
 }
 
 // clearlyDiffers reports whether v is incomparable with a single operand, and cannot be another

@@ -127,6 +127,7 @@ type columnProfile struct {
 	hasNegative bool // some number has a minus sign
 	hasFraction bool // some number is not written as an integer
 	cells       [field.CellCount]field.Tally
+	amounts     int64 // how many of the texts are amounts, such as 1,200, $5 or 45%
 }
 
 // A profiledCell is the classification of one cell, which a worker passes to profileColumns. A
@@ -136,6 +137,7 @@ type profiledCell struct {
 	kind        field.Cell
 	isNegative  bool
 	hasFraction bool
+	isAmount    bool
 }
 
 func profileCell(column int, v field.Value) profiledCell {
@@ -145,6 +147,8 @@ func profileCell(column int, v field.Value) profiledCell {
 		c.isNegative, c.hasFraction = v.Text()[0] == '-', c.kind == field.FloatCell
 	case field.PlusCell:
 		c.hasFraction = bytes.ContainsAny(v.Text(), ".eE")
+	case field.TextCell:
+		c.isAmount = files.IsAmount(v.Text())
 	}
 	return c
 }
@@ -161,6 +165,9 @@ func (x *exportColumns) profileColumns(ctx context.Context, s *session.Session, 
 			p := &profiles[cell.column]
 			p.hasNegative = p.hasNegative || cell.isNegative
 			p.hasFraction = p.hasFraction || cell.hasFraction
+			if cell.isAmount {
+				p.amounts++
+			}
 			// A tally keeps one cell as an example for messages. Parse the entry again only for the
 			// first cell of each kind.
 			if tally := &p.cells[cell.kind]; tally.N > 0 {
@@ -262,11 +269,11 @@ func (p *columnProfile) noteSurprises(s *session.Session, column files.SQLColumn
 	}
 
 	// Obstacles are the cells that keep a column of mostly numbers from getting a numeric type.
-	obstacles := p.tally(field.AmountCell, field.TextCell, field.BoolTextCell)
+	obstacles := p.tally(field.TextCell, field.BoolTextCell)
 	if p.isKey {
 		obstacles.Merge(p.tally(field.PlaceholderCell, field.FloatCell))
 	}
-	numeric := p.numbers() + p.cells[field.AmountCell].N
+	numeric := p.numbers() + p.amounts
 	isMostlyNumbers := 2*numeric > p.filled()-p.cells[field.PlaceholderCell].N
 	if obstacles.N > 0 && isMostlyNumbers {
 		s.Note(fmt.Sprintf("the numbers in %s will compare as text, because of %s%s",

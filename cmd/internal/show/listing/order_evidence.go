@@ -101,7 +101,7 @@ var version = search.Lazy(`^[v^~]?(\d+(?:\.\d+)+)(?:[-+]|$)`)
 func (e *textEvidence) versions() (all [][]int) {
 	for _, text := range slices.Sorted(maps.Keys(e.texts)) {
 		match := version().FindStringSubmatch(text)
-		if match == nil || advice.IPAddress().MatchString(text) {
+		if match == nil || !advice.IsVersion([]byte(text)) {
 			continue
 		}
 		var numbers []int

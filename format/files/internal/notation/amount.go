@@ -125,7 +125,7 @@ func hasDashForCents(suffix []byte, mark byte) bool {
 }
 
 // isUnit reports whether a word can be dropped from the amounts of a column.
-func isUnit(word []byte) bool { return string(word) == percent || field.IsCurrency(word) }
+func isUnit(word []byte) bool { return string(word) == percent || isCurrency(word) }
 
 const percent = "%"
 

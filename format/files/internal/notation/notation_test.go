@@ -237,6 +237,10 @@ func FuzzCell(f *testing.F) {
 			t.Errorf("%q is no longer valid JSON", cell)
 		}
 
+		if len(PlainNumbers(cell)) > 0 && !hasDigit(cell) {
+			t.Errorf("PlainNumbers(%q) finds a number without a digit", cell)
+		}
+
 		cell = bytes.TrimSpace(cell)
 		if !hasDigit(cell) {
 			return
