@@ -4,17 +4,20 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
+	"uuid"
 )
 
-// A value that is neither a number nor a time is ordered as text, byte by byte. That surprises the
-// user if the text holds numbers: $10 sorts before $9, and 1.10.0 before 1.9.0. This file has the
-// heuristics that decide whether to warn about such an order. They do not change the order.
+// A value that is neither a number nor a time is ordered as text, byte by byte. That gives a wrong
+// answer if the text holds numbers: $10 sorts before $9, and 1.10.0 before 1.9.0. This file finds
+// the texts for which that can happen, so that a sort or a condition can fail. It does not change
+// the order.
 //
 //   - Misorders recognizes a text that looks like a date, an amount or a version.
 //   - digitsLineUp and WidthsDiffer check whether the numbers in two texts are aligned. If they
-//     are, as in $10 and $25, the order as text is usually right.
-//   - areIDs recognizes hashes and similar IDs, which contain digits but need no warning.
+//     are, as in $10 and $25, the order as text is usually right. An Alignment checks many texts.
+//   - areIDs recognizes hashes and similar IDs, which contain digits but are meant to sort as text.
 
 // Misorders reports whether text looks like a date, an amount or a version whose order as text is
 // not its real order: 1/10/2014, Mar 5 2026, 08:00 PM EST, 999,282, $50, 12% or v10.0.0. A date
@@ -103,27 +106,63 @@ func WidthsDiffer(a, b []byte) bool {
 	}
 }
 
-// Widths looks among many values for two whose numbers fail to line up; see WidthsDiffer. It
-// compares each value only with the longest value before it. The zero Widths is ready to use.
-type Widths struct {
-	Differ  bool   // two such values have been found
-	longest []byte // the longest value so far that has a number near its start
+// An Alignment finds out whether the numbers in many texts line up, so that the texts are in the
+// order of their numbers. The zero Alignment has seen no texts, and is ready to use.
+//
+//	$10     $25.50   line up
+//	$9      $10      do not: the widths differ
+//	$2M     $9K      do not: the units differ
+//	-$10    -$20     do not: negative numbers are in the reverse order
+type Alignment struct {
+	IsBroken bool // Some of the texts do not line up.
+
+	// longest is the text whose last digit is furthest right, cut off after that digit. While all
+	// texts line up, it has each number that any of them has, so it can stand for them all.
+	longest []byte
+
+	// prefix and unit surround the first figure of the first text that Misorders.
+	hasAffixes   bool
+	prefix, unit []byte
 }
 
 // Add compares a value with the earlier values.
-func (w *Widths) Add(v Value) {
+func (a *Alignment) Add(v Value) {
 	// Ignore a value whose first digit comes later than in a date. Its number is part of ordinary
 	// text.
 	const maxPrefix = len(`"September 1`)
-	if w.Differ || !slices.ContainsFunc(v.Raw[:min(len(v.Raw), maxPrefix)], isDigit) {
+	if a.IsBroken || !slices.ContainsFunc(v.Raw[:min(len(v.Raw), maxPrefix)], isDigit) {
 		return
 	}
 
 	text := sortText(v.Text())
-	w.Differ = WidthsDiffer(w.longest, text)
-	if len(text) > len(w.longest) {
-		w.longest = append(w.longest[:0], text...)
+	a.IsBroken = WidthsDiffer(a.longest, text)
+	if toLastDigit := bytes.TrimRightFunc(text, isNoDigit); len(toLastDigit) > len(a.longest) {
+		a.longest = append(a.longest[:0], toLastDigit...)
 	}
+	if Misorders(text) {
+		a.addAffixes(affixesOf(text))
+	}
+}
+
+func (a *Alignment) addAffixes(prefix, unit []byte) {
+	if !a.hasAffixes {
+		a.hasAffixes, a.prefix, a.unit = true, bytes.Clone(prefix), bytes.Clone(unit)
+	}
+	isNegative := bytes.ContainsAny(prefix, "-(") // An accountant writes ($20) for -$20.
+	if isNegative || !bytes.Equal(prefix, a.prefix) || !bytes.Equal(unit, a.unit) {
+		a.IsBroken = true
+	}
+}
+
+// affixesOf returns what precedes and follows the figure in a text with a digit, such as $ and K in
+// $1,200.50K. The unit is empty unless it is one word that ends the text.
+func affixesOf(text []byte) (prefix, unit []byte) {
+	start, _ := nextNumber(text)
+	unit = bytes.TrimSpace(bytes.TrimLeft(text[start:], "0123456789,."))
+	if len(bytes.TrimFunc(unit, unicode.IsLetter)) > 0 {
+		unit = nil
+	}
+	return text[:start], unit
 }
 
 // nextNumber finds the first run of digits in text. Its width is 0 if there is none.
@@ -158,18 +197,13 @@ func areIDs(value, operand []byte) bool {
 	return !hasOnlyWords(operand) || !hasOnlyWords(value)
 }
 
+// isUUID accepts only the usual form with hyphens, unlike uuid.Parse.
 func isUUID(text []byte) bool {
-	const layout = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"
-	if len(text) != len(layout) {
+	if len(text) != len("123e4567-e89b-12d3-a456-426614174000") {
 		return false
 	}
-	for i, c := range text {
-		isHex := isDigit(c) || (c|0x20 >= 'a' && c|0x20 <= 'f')
-		if (layout[i] == '-' && c != '-') || (layout[i] == 'x' && !isHex) {
-			return false
-		}
-	}
-	return true
+	_, err := uuid.Parse(string(text))
+	return err == nil
 }
 
 func isAlphanumeric(text []byte) bool {

@@ -76,3 +76,34 @@ func TestWidthsDiffer(t *testing.T) {
 		}
 	}
 }
+
+func TestAlignment(t *testing.T) {
+	for wantBroken, lists := range map[bool][][]string{
+		false: {
+			{"$10", "$25.50", "NA"},
+			{"$2M", "$9M"},
+			{"$2 K", "$9K"},
+			{"1.2.3-alpha", "1.2.4-gamma"},
+			{"12-345-AB", "13-777-CD"},
+		},
+		true: {
+			{"$9", "$10"},
+			{"$2M", "$9K"},
+			{"1.5 GB", "2.5 MB"},
+			{"-$10", "-$20"},
+			{"($10)"},
+			{"^1.2.0", "~1.1.0"},
+			{"1.2.3-alpha.beta", "1.2.3.9", "1.2.3.10"},
+		},
+	} {
+		for _, texts := range lists {
+			var a Alignment
+			for _, text := range texts {
+				a.Add(Value{Text, []byte(text)})
+			}
+			if a.IsBroken != wantBroken {
+				t.Errorf("IsBroken = %v for %q, want %v", a.IsBroken, texts, wantBroken)
+			}
+		}
+	}
+}

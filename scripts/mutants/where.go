@@ -135,7 +135,7 @@ var refusalMutants = []mutant{
 	},
 	{
 		name: "where: misplaced versions fail", promise: "a query is right, or fails", file: "cmd/internal/show/listing/order_warnings.go",
-		old: `return f.misplacesVersions()`, new: `return false`,
+		old: `hasOwnOrder := f.hasVersion || `, new: `hasOwnOrder := `,
 		tests: "^TestScripts$/^figures$",
 	},
 	{

@@ -49,13 +49,9 @@ type fieldFindings struct {
 
 	// These describe the values that sort as text.
 	placeholders int64
-	misordered   field.Tally  // the texts that look like dates, amounts or versions
-	widths       field.Widths // whether their numbers differ in width, as in $9 and $10
-	evidence     textEvidence // the distinct texts
-
-	// textsAreBeyondLimit means that --limit would cut off every text even if it were read as a
-	// number, so that its position does not matter. The sort sets it after the scan.
-	textsAreBeyondLimit bool
+	misordered   field.Tally     // the texts that look like dates, amounts or versions
+	alignment    field.Alignment // whether their numbers line up, unlike $9 and $10
+	hasVersion   bool            // Some text has the form of a version; see advice.IsVersion.
 }
 
 func newOrderFindings(fields []sortField, isLimited bool, source advice.Source) orderFindings {
@@ -101,14 +97,14 @@ func (f *fieldFindings) observe(key string, v *sortValue) {
 		f.mix[class].Add(key, v.value)
 	}
 	if class == field.TextClass {
-		f.widths.Add(v.value)
-		f.evidence.add(v.value)
+		f.alignment.Add(v.value)
 	}
 	if v.key.IsPlaceholder() {
 		f.placeholders++
 	}
 	if v.isMisordered {
 		f.misordered.Add(key, v.value)
+		f.hasVersion = f.hasVersion || advice.IsVersion(v.value.Text())
 	}
 }
 

@@ -99,7 +99,6 @@ func (run *sortRun) sort(ctx context.Context) (iter.Seq2[engine.Entry, error], e
 		return run.spill.firstEntries(ctx, run.tx, run.limit), nil
 	}
 	inMemory.setDirections(directions)
-	run.trimAndCheckTexts(inMemory)
 	return inMemory.firstEntries(run.limit), nil
 }
 
@@ -228,26 +227,6 @@ func (run *sortRun) fieldNames() (names []string) {
 		names = append(names, f.name)
 	}
 	return names
-}
-
-// trimAndCheckTexts finds out whether it matters that texts such as 16a sort after all numbers in
-// the first field. If --limit 3 prints 1, 2 and 3, it does not: 16a would be past the limit even as
-// a number. The answer goes into textsAreBeyondLimit, which lets the sort pass.
-//
-// It applies only if the limit selects nothing but the lowest numbers, and then trims the entries
-// to find the highest of them.
-func (run *sortRun) trimAndCheckTexts(collected *sorter) {
-	first := &run.findings.fields[0]
-	numbersFillLimit := run.hasLimit() && first.mix[field.NumberClass].N >= int64(run.limit)
-	printsLowestNumbers := numbersFillLimit && !first.descending
-	othersLookNumeric := first.mix[field.TextClass].IsFigure && first.mix[field.TimeClass].N == 0
-	if !printsLowestNumbers || !othersLookNumeric {
-		return
-	}
-
-	collected.keepFirst(run.limit)
-	highestPrinted := collected.columns[0].at(run.limit - 1)
-	first.textsAreBeyondLimit = first.evidence.areAllAbove(highestPrinted)
 }
 
 // A sortValue is one field of an entry, parsed for sorting.
