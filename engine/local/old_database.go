@@ -61,6 +61,6 @@ func workingName(path string) string {
 // isOldNameOfAny reports whether name has the form that a replaced database gets. It derives the
 // original name from the part before "-old-" and the extension.
 func isOldNameOfAny(name string) bool {
-	end := strings.LastIndex(name, "-old-")
-	return end >= 0 && isOldNameOf(name[:end]+filepath.Ext(name), name)
+	stem, _, found := strings.CutLast(name, "-old-")
+	return found && isOldNameOf(stem+filepath.Ext(name), name)
 }

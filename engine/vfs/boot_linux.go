@@ -1,12 +1,12 @@
 package vfs
 
 import (
-	"encoding/hex"
 	"fmt"
 	"io/fs"
 	"strconv"
 	"strings"
 	"syscall"
+	"uuid"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,12 +15,12 @@ import (
 // the kernel chose at boot with the identity of the file's disk. It returns the zero BootID, which
 // means unknown, if the UUID cannot be read.
 func currentBoot(info fs.FileInfo) (id BootID) {
-	b, err := hex.DecodeString(strings.ReplaceAll(readLine("/proc/sys/kernel/random/boot_id"), "-", ""))
-	if err != nil || len(b) != len(id) {
+	boot, err := uuid.Parse(readLine("/proc/sys/kernel/random/boot_id"))
+	if err != nil {
 		return id
 	}
 
-	id = BootID(b)
+	id = BootID(boot)
 	if of, ok := info.Sys().(*syscall.Stat_t); ok {
 		id = id.on(of.Dev, diskSequence(of.Dev))
 	}

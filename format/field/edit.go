@@ -212,11 +212,9 @@ func namesToCreate(names []string, path string) ([]string, error) {
 
 // hasIndexInBrackets reports whether a name ends as a[0] or a[] do in jq.
 func hasIndexInBrackets(name string) bool {
-	open := strings.LastIndexByte(name, '[')
-	if open < 0 || !strings.HasSuffix(name, "]") {
-		return false
-	}
-	return strings.Trim(name[open+1:len(name)-1], "-*0123456789") == ""
+	_, rest, isOpened := strings.CutLast(name, "[")
+	index, isClosed := strings.CutSuffix(rest, "]")
+	return isOpened && isClosed && strings.Trim(index, "-*0123456789") == ""
 }
 
 // hasForeignQuoting reports whether name, which is followed by rest, is the start of a["b"], b\.c, 'b.c' or [b.c].

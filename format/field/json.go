@@ -1,11 +1,9 @@
 package field
 
 import (
-	"bytes"
 	"encoding/binary"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"math/bits"
-	"strings"
 )
 
 // This file scans the tokens of JSON text in place, without decoding them. The reader (reader.go)
@@ -99,14 +97,8 @@ func Compact(text []byte) []byte {
 func Quote(text string) []byte { return appendQuoted(make([]byte, 0, len(text)+len(`""`)), text) }
 
 func appendQuoted(dst []byte, text string) []byte {
-	if !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == '"' || r == '\\' }) {
-		return append(append(append(dst, '"'), text...), '"')
-	}
-	var b bytes.Buffer
-	encoder := json.NewEncoder(&b)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(text) // a string cannot fail
-	return append(dst, bytes.TrimSuffix(b.Bytes(), []byte("\n"))...)
+	dst, _ = jsontext.AppendQuote(dst, text) // It fails only for invalid UTF-8.
+	return dst
 }
 
 // skip returns the offset of the first byte at or after i that is not white space.

@@ -90,12 +90,12 @@ func cutAuthority(address string) (scheme, userinfo, hosts, rest string) {
 	authority, rest := cutBeforePath(afterScheme)
 
 	if strings.Contains(rest, "@") && endsInPassword(authority) {
-		userinfo, afterUserinfo, _ := cutLast(afterScheme, "@")
+		userinfo, afterUserinfo, _ := strings.CutLast(afterScheme, "@")
 		hosts, rest = cutBeforePath(afterUserinfo)
 		return scheme, userinfo, hosts, rest
 	}
 
-	userinfo, hosts, hasUserinfo := cutLast(authority, "@")
+	userinfo, hosts, hasUserinfo := strings.CutLast(authority, "@")
 	if !hasUserinfo {
 		return scheme, "", authority, rest
 	}
@@ -106,7 +106,7 @@ func cutAuthority(address string) (scheme, userinfo, hosts, rest string) {
 // does. It assumes so if the text cannot be a list of hosts, because no host precedes its last
 // colon or no port follows that colon.
 func endsInPassword(authority string) bool {
-	before, after, hasColon := cutLast(authority, ":")
+	before, after, hasColon := strings.CutLast(authority, ":")
 	isPasswordComplete := strings.Contains(after, "@")
 	if !hasColon || isPasswordComplete {
 		return false
@@ -127,13 +127,4 @@ func cutBeforePath(text string) (before, rest string) {
 		return text, ""
 	}
 	return text[:i], text[i:]
-}
-
-// cutLast is like strings.Cut, but cuts at the last separator.
-func cutLast(text, separator string) (before, after string, found bool) {
-	i := strings.LastIndex(text, separator)
-	if i < 0 {
-		return text, "", false
-	}
-	return text[:i], text[i+len(separator):], true
 }

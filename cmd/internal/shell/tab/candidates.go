@@ -84,12 +84,11 @@ func candidateTexts(all []repl.Candidate) []string {
 
 // cutAfterLast splits word after the last separator. If there is none, the whole word is the tail.
 func cutAfterLast(word, separator string) (head, tail string) {
-	i := strings.LastIndex(word, separator)
-	if i < 0 {
+	before, after, found := strings.CutLast(word, separator)
+	if !found {
 		return "", word
 	}
-	end := i + len(separator)
-	return word[:end], word[end:]
+	return before + separator, after
 }
 
 // completeFamilies completes the name of a column family.

@@ -55,8 +55,8 @@ func inline(text []byte, maxLine int) (words [][]byte, n int, err error) {
 // after the last " HTTP/" means that the text is part of a quoted value instead. Quotes before it
 // prove nothing, because a URL may contain them.
 func isHTTP(line string) bool {
-	version := strings.LastIndex(line, " HTTP/")
-	return version >= 0 && !strings.ContainsAny(line[version:], quotes)
+	_, version, found := strings.CutLast(line, " HTTP/")
+	return found && !strings.ContainsAny(version, quotes)
 }
 
 // splitLikeGo splits a line into words. It fails unless every word that contains a quote is a Go

@@ -47,12 +47,12 @@ func PartPaths(dir string) (paths []string, err error) {
 
 	for line := range bytes.Lines(manifest) {
 		// A file name may be quoted and contain spaces, so it ends at the last " seq ".
-		name, isFile := bytes.CutPrefix(line, []byte("file "))
-		i := bytes.LastIndex(name, []byte(" seq "))
-		if !isFile || i < 0 || bytes.Contains(name[i:], []byte(" type h")) {
+		entry, isFile := bytes.CutPrefix(line, []byte("file "))
+		name, attributes, hasSeq := bytes.CutLast(entry, []byte(" seq "))
+		if !isFile || !hasSeq || bytes.Contains(attributes, []byte(" type h")) {
 			continue
 		}
-		paths = append(paths, ospath.Join(dir, filepath.Base(strings.Trim(string(name[:i]), `"`))))
+		paths = append(paths, ospath.Join(dir, filepath.Base(strings.Trim(string(name), `"`))))
 	}
 	return paths, nil
 }
