@@ -68,21 +68,21 @@ func TestRestoreAdviceWorksAsPrinted(t *testing.T) {
 		addUser  = "set --cf users ada active; "
 		dropUser = "del --cf users ada"
 	)
-	all := []string{"--all --delete", "--replace", "--to 'my app-restored-2.kv'"}
+	full := []string{"--replace", "--to 'my app-restored-2.kv'"}
 	for _, c := range []struct {
 		name, save, later, line string
 		want                    []string
 	}{
-		{"bare", save, "", "restore", all},
-		{"file", "snapshot save --history s.kvs", "", "restore -- s.kvs", all},
-		{"encrypted", save + " --encrypt-to self", "", "restore backups", all},
-		{"past", "", "snapshot save --history backups", "restore backups --at 1", all},
-		{"family in the database", save, addUser, "restore", all[1:]},
-		{"family in the backup", addUser + save + " --encrypt-to self", dropUser, "restore", all[1:]},
-		{"family in the past", addUser, dropUser + "; snapshot save --history s.kvs", "restore s.kvs --at 2", all[1:]},
-		{"empty backup", "del color gone; " + save, "", "restore backups", all[1:]},
-		{"replica", save, "config replica on", "restore backups", all[1:]},
-		{"one family", addUser + save, "mset --cf users ada gone alan new", "restore --cf users", all[:1]},
+		{"bare", save, "", "restore", full},
+		{"file", "snapshot save --history s.kvs", "", "restore -- s.kvs", full},
+		{"encrypted", save + " --encrypt-to self", "", "restore backups", full},
+		{"past", "", "snapshot save --history backups", "restore backups --at 1", full},
+		{"family in the database", save, addUser, "restore", full},
+		{"family in the backup", addUser + save + " --encrypt-to self", dropUser, "restore", full},
+		{"family in the past", addUser, dropUser + "; snapshot save --history s.kvs", "restore s.kvs --at 2", full},
+		{"empty backup", "del color gone; " + save, "", "restore backups", full},
+		{"replica", save, "config replica on", "restore backups", full},
+		{"one family", addUser + save, "mset --cf users ada gone alan new", "restore --cf users", []string{"--all --delete"}},
 	} {
 		for i, flags := range c.want {
 			t.Run(c.name, func(t *testing.T) {
@@ -134,10 +134,15 @@ func TestRestoreAdviceAddsNothingUnasked(t *testing.T) {
 			t.Errorf("restore %s says %s\nwant only the same line with the backup", flags, errs)
 		}
 	}
-	for _, from := range []string{"-", "a.kv", "backups"} {
+	for _, from := range []string{"-", "a.kv"} {
 		if commands, _ := f.advice("a.kv", "restore "+from); commands != nil {
 			t.Errorf("restore %s suggests %q, which cannot work", from, commands)
 		}
+	}
+
+	// The advice does not look at the backup, so an unusable one is refused by the next command.
+	if code, _, errs := f.try(terminal.Streams{}, "a.kv", "restore", "backups", "--replace"); code == 0 {
+		t.Errorf("restore of an empty directory succeeds: %s", errs)
 	}
 }
 
