@@ -76,20 +76,6 @@ func (d Database) LikelyBackups(all []Backup, source string) []Backup {
 	return filter(all, func(b Backup) bool { return b.Err == nil && strings.HasSuffix(b.Source, source) })
 }
 
-// NewestIn returns the newest snapshot in dir that belongs to the database at path. If none belongs
-// to that database, it returns the newest snapshot of any database.
-func NewestIn(dir, path string) (newest Backup, ok bool) {
-	all, _ := listRecent(dir)
-	readable := latestSavedFirst(all)
-	if len(readable) == 0 {
-		return Backup{}, false
-	}
-	if own := Identify(path).SeriesIn(all); own != nil {
-		return own[0], true
-	}
-	return readable[0], true
-}
-
 // NewestNearby returns the newest nearby backup that is likely to be of the database at path, or
 // the zero Backup. LikelyBackups explains source.
 func NewestNearby(path, source string) Backup {

@@ -3,7 +3,6 @@ package session
 import (
 	"errors"
 	"io/fs"
-	"slices"
 	"strings"
 
 	"kvsh/cmd/internal/backups"
@@ -33,8 +32,8 @@ func (s *Session) missingDatabaseHint(path, db string, usual notice.Notice) noti
 		return usual
 	}
 
-	if newest, ok := backups.NewestIn(path, db); ok {
-		return s.snapshotDirectoryHint(path, newest.Path)
+	if backups.AnyIn(path) {
+		return notice.Note("that is a directory of snapshots; name one of its files", notice.Sh("kvsh", "snapshot", "ls", path))
 	}
 	namesFile := backups.HasSuffix(path) || datafile.IsMissing(path)
 	if !usual.IsZero() || path != db || namesFile {
@@ -62,34 +61,14 @@ func (s *Session) initCommand(path string) notice.Command {
 	return notice.Sh("kvsh", dbpath.Absolute(path), "init")
 }
 
-// snapshotDirectoryHint returns the hint for reading dir, a directory of snapshots, as if it were a
-// database. newest is the path of its newest snapshot. If the line names dir, the hint repeats the
-// line with newest in its place.
-func (s *Session) snapshotDirectoryHint(dir, newest string) notice.Notice {
-	line := s.Line
-	if s.Origin == FromArgs {
-		line = s.Args
-	}
-	at := slices.Index(line, dir)
-	if at < 0 {
-		return notice.Hint(describeSnapshotDirectory(newest))
-	}
-	fixed := slices.Concat([]string{newest}, line[at+1:])
-	return notice.Note("that is a directory of snapshots; to use the newest one", notice.Fix(len(fixed), fixed...))
-}
-
 // otherFilesHint returns the hint for a write that would create a database in a directory that
 // already holds other files.
 func (s *Session) otherFilesHint(dir string) notice.Notice {
 	hint := s.subdirectoryHint(ospath.Join(dir, "data.kv"))
-	if newest, ok := backups.NewestIn(dir, dir); ok {
-		hint.Text = describeSnapshotDirectory(newest.Path) + "; restore that, or " + hint.Text
+	if backups.AnyIn(dir) {
+		hint.Text = "that is a directory of snapshots; restore from it, or " + hint.Text
 	}
 	return hint
-}
-
-func describeSnapshotDirectory(newest string) string {
-	return "that is a directory of snapshots, and the newest one is " + quote.Word(newest)
 }
 
 // lacksPathWithTilde reports whether err is about a missing path that begins with ~/.

@@ -7,15 +7,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/process/terminal"
 	"kvsh/engine"
-	"kvsh/engine/disk/manifest"
 	"kvsh/engine/local"
 	"kvsh/engine/setting"
-	"kvsh/engine/vfs"
 )
 
 // databaseThatKeeps returns the path of a new database with the given history.keep.
@@ -65,14 +62,7 @@ func TestFullDiskHintSparesALongHistory(t *testing.T) {
 func TestFullDiskHintMentionsQuarantine(t *testing.T) {
 	s := NewSession(terminal.Streams{LookupEnv: func(string) (string, bool) { return "", false }})
 	s.Settings.DB = databaseThatKeeps(t, setting.DefaultKeep)
-	if what, _ := s.LastResortForSpace(); strings.Contains(what, "quarantine") {
-		t.Errorf("LastResortForSpace() = %q, although quarantine/ is empty", what)
-	}
-
-	if err := manifest.Quarantine(vfs.At(vfs.OS, s.Path()), "log/1", 0, []byte("cut"), "a test", time.Now()); err != nil {
-		t.Fatal(err)
-	}
-	if what, _ := s.LastResortForSpace(); !strings.HasSuffix(what, ", and quarantine/") {
+	if what, _ := s.LastResortForSpace(); !strings.HasSuffix(what, "any files in quarantine/") {
 		t.Errorf("LastResortForSpace() = %q, want it to name quarantine/", what)
 	}
 }

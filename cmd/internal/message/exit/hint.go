@@ -56,7 +56,7 @@ func HintOf(err error) notice.Notice {
 	case errors.Is(err, engine.ErrBeforeFirst):
 		return notice.Notice{} // keeping more history would not help
 	case errors.Is(err, engine.ErrHistoryGone):
-		return notice.Hint("see how long history is kept", "config", "history.keep")
+		return notice.Hint("see how long history is kept (unless you raise that, it also has a size limit)", "config", "history.keep")
 	case errors.Is(err, engine.ErrServerTxTooLarge):
 		return notice.Hint("use smaller transactions, " + serverTxLimits)
 	case FindError(err, func(e *Error) bool { return e.Code != 0 }) != nil:
