@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
-	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/serverbackup"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/remote"
@@ -24,7 +24,7 @@ func rescueReplica(ctx context.Context, s *session.Session, target string, o sav
 	}
 	defer store.Close()
 
-	server, err := backups.NewServer(ctx, store.(remote.Backups), key.Path)
+	server, err := serverbackup.NewServer(ctx, store.(remote.Backups), key.Path)
 	if errors.Is(err, engine.ErrNoDatabase) {
 		// The master may well have the database.
 		return &exit.Error{Err: cutOff, Hint: notice.Hint("the replica does not have this database, so there is nothing to rescue")}

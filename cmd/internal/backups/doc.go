@@ -3,7 +3,8 @@
 // them, and chooses the one to restore.
 //
 // The package prints nothing: whatever the user should be told is returned as Notices. It never
-// puts the plaintext of an encrypted snapshot in a file that has a name.
+// puts the plaintext of an encrypted snapshot in a file that has a name. For a database on a
+// server, package serverbackup writes and restores the content of a snapshot.
 //
 // # Terms
 //

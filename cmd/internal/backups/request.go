@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/serverbackup"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine/local"
 )
@@ -47,7 +48,7 @@ type Request struct {
 	UsesDefaultDB bool
 
 	// OpenServer opens a URL in Databases.
-	OpenServer func(url string) (*Server, error)
+	OpenServer func(url string) (*serverbackup.Server, error)
 }
 
 // Command returns the words of a command that restores another backup in the same way. It leaves

@@ -8,6 +8,7 @@ import (
 
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
+	"kvsh/cmd/internal/serverbackup"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/format"
@@ -245,4 +246,12 @@ func noteEncryptionChange(n *Notices, saved Backup, earlier []Backup) {
 	if plain > 0 && isEncrypted {
 		n.notef("the directory still has %s of this database", format.Plural(plain, "unencrypted snapshot"))
 	}
+}
+
+// HistoryNotes returns what to tell the user after a snapshot of db was written.
+func HistoryNotes(db DB) (n Notices) {
+	if server, ok := db.(*serverbackup.Server); ok && !server.WithHistory {
+		n.notef("a snapshot has no history unless you add --history; earlier revisions stay on the server")
+	}
+	return n
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/disk/snapshotfile"
 	"kvsh/engine/disk/table"
-	"kvsh/engine/vfs"
 )
 
 // EachValue calls f with each key and value that a restore of the snapshot at path would have now.
@@ -62,7 +62,7 @@ func valueVisitor(f func(key, value []byte)) func(*table.Version) {
 func withContent(ctx context.Context, path string, keys *Keys, use func(*io.SectionReader) error) error {
 	encoding := EncodingOf(path)
 	if encoding == Plain {
-		return withPlainContent(path, use)
+		return snapshotfile.WithContent(path, use)
 	}
 
 	f, err := os.Open(path)
@@ -79,19 +79,5 @@ func withContent(ctx context.Context, path string, keys *Keys, use func(*io.Sect
 		return err
 	}
 	defer plain.Close()
-	return withPlainContent(plain.Path, use)
-}
-
-// withPlainContent is withContent for a plain snapshot, which may be a vfs.Unlinked.
-func withPlainContent(path string, use func(*io.SectionReader) error) error {
-	f, err := vfs.OS.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	return use(io.NewSectionReader(f, 0, info.Size()))
+	return snapshotfile.WithContent(plain.Path, use)
 }

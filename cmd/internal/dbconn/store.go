@@ -6,7 +6,6 @@ import (
 	"os"
 	"time"
 
-	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/importer/datafile"
 	"kvsh/cmd/internal/message/exit"
@@ -81,7 +80,7 @@ func OpenStore(key OpenKey, want Access, notify func(engine.Notice)) (Store, err
 		return nil, dbpath.NoDatabase(key.Path)
 	}
 	if err != nil {
-		return nil, backups.WithPath(key.Path, err) // avoid a nil *local.DB inside a non-nil interface
+		return nil, err // avoid a nil *local.DB inside a non-nil interface
 	}
 	return db, nil
 }

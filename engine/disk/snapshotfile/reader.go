@@ -9,6 +9,7 @@ import (
 
 	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/unpack"
+	"kvsh/engine/vfs"
 )
 
 // InfoFrom is like backup.InfoOf for a snapshot that is not a plain file, such as one that is
@@ -22,6 +23,21 @@ func InfoFrom(r *io.SectionReader, path string) (Info, error) {
 // caller.
 func VerifyFrom(ctx context.Context, r *io.SectionReader, path string) (Info, error) {
 	return describeFrom(r, path, func(t *table.Table) error { return unpack.Verify(ctx, t) })
+}
+
+// WithContent calls use with a reader of the plain snapshot at path, which may be a vfs.Unlinked.
+// The reader is valid until use returns.
+func WithContent(path string, use func(*io.SectionReader) error) error {
+	f, err := vfs.OS.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	return use(io.NewSectionReader(f, 0, info.Size()))
 }
 
 // describeFrom opens the snapshot in r as a table, runs verify on it, and returns its Info. The

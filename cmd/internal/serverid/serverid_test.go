@@ -1,4 +1,4 @@
-package backups
+package serverid
 
 import (
 	"crypto/sha256"
@@ -11,7 +11,7 @@ import (
 // A database without a stored ID keeps the one that release 0.5.0 derived, or its snapshots would seem to be of another database.
 func TestDerivedIDIgnoresTheMachine(t *testing.T) {
 	want := sha256.Sum256([]byte(manifest.LocationOn("localhost", "app").String()))
-	if got := parseServerIdentity("", 0, "redis://localhost/app").ID; got != [16]byte(want[:]) {
+	if got := Parse("", 0, "redis://localhost/app").ID; got != [16]byte(want[:]) {
 		t.Errorf("the ID is %x, want %x", got, want[:16])
 	}
 }
@@ -27,8 +27,8 @@ func TestLocationOfURL(t *testing.T) {
 		"db:6379":             "db:6379",
 		"127.example.com:123": "127.example.com:123",
 	} {
-		if got := locationOfURL("redis://" + hosts + "/app"); got != manifest.LocationOn(want, "app") {
-			t.Errorf("locationOfURL(%q) = %v, want the location on %q", hosts, got, want)
+		if got := LocationOf("redis://" + hosts + "/app"); got != manifest.LocationOn(want, "app") {
+			t.Errorf("LocationOf(%q) = %v, want the location on %q", hosts, got, want)
 		}
 	}
 }

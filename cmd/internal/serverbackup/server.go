@@ -1,20 +1,16 @@
-package backups
+package serverbackup
 
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/serverid"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/disk/manifest"
@@ -26,85 +22,8 @@ import (
 	"kvsh/engine/setting"
 )
 
-// A database can live on a Redis or etcd server instead of in a directory. Its snapshots are in the
-// same format, and form a series (the backups of one database) by the same rules. But a server has
-// no manifest, which is where a directory keeps its identity and its settings. So this file builds
-// the equivalent from a serverIdentity, a line of text that is stored on the server.
-//
-// Server adapts such a database to the interface DB, and writes its snapshots. server_history.go
-// adds the history, server_sync.go adds the deletes that were not synced yet, and server_restore.go
-// restores a snapshot to a server.
-
-// A serverIdentity is what the manifest of a directory would say about a database on a server. It
-// is stored when the database is created or restored. It includes the location, so that the series
-// continues when the URL changes.
-type serverIdentity struct {
-	manifest.Identity
-	location manifest.Location
-	restored manifest.Restore // the last restore, or zero
-}
-
-func newServerIdentity(url string) serverIdentity {
-	return serverIdentity{Identity: manifest.NewIdentity(time.Now()), location: locationOfURL(url)}
-}
-
-// NewServerIdentity returns the text to store in a database that has just been created at url.
-func NewServerIdentity(url string) string { return newServerIdentity(url).String() }
-
-func (id serverIdentity) String() string {
-	return fmt.Sprintf("%x %x %d %s %s", id.ID, id.Copy, id.Created.Unix(), id.location, id.restored)
-}
-
-// parseServerIdentity parses the result of String. Releases up to 0.4.0 stored no identity. So if
-// text does not parse, the identity is derived from syncID, the ID that sync has assigned, or from
-// the URL if syncID is 0.
-func parseServerIdentity(text string, syncID uint64, url string) (id serverIdentity) {
-	var (
-		databaseID         []byte
-		created            int64
-		location, restored string
-	)
-	if _, err := fmt.Sscanf(text, "%x %x %d %s %s", &databaseID, &id.Copy, &created, &location, &restored); err == nil {
-		copy(id.ID[:], databaseID)
-		id.Created, id.location, id.restored = time.Unix(created, 0), manifest.ParseLocation(location), manifest.ParseRestore(restored)
-		return id
-	}
-
-	// Unlike the location, the seed omits the name of this machine, so that the IDs match the IDs
-	// in existing snapshots.
-	id.location = locationOfURL(url)
-	seed := manifest.LocationOn(dbpath.SplitURL(url)).String()
-	if syncID != 0 {
-		seed = fmt.Sprint(syncID)
-	}
-	sum := sha256.Sum256([]byte(seed))
-	// As in manifest.NewIdentity, the lowest bit keeps the copy ID from being 0.
-	id.ID, id.Copy = [16]byte(sum[:]), binary.BigEndian.Uint64(sum[16:])|1
-	return id
-}
-
-// locationOfURL returns the location of a database on a server. A loopback address leads to a different server on each machine,
-// so its location includes the name of this machine.
-func locationOfURL(url string) manifest.Location {
-	hosts, name := dbpath.SplitURL(url)
-	if isLoopback(hosts) {
-		machine, _ := os.Hostname() // Without a name, the URL alone decides.
-		hosts = machine + " " + hosts
-	}
-	return manifest.LocationOn(hosts, name)
-}
-
-// isLoopback reports whether the first of the hosts in a URL is this machine.
-func isLoopback(hosts string) bool {
-	host, _, _ := strings.Cut(hosts, ",")
-	if withoutPort, _, err := net.SplitHostPort(host); err == nil {
-		host = withoutPort
-	}
-	address := net.ParseIP(strings.Trim(host, "[]"))
-	return address.IsLoopback() || address.IsUnspecified() || strings.EqualFold(host, "localhost")
-}
-
-// A Server is a DB on a server. It only reads, except in StoreIdentity.
+// A Server is a database on a server, as a source of snapshots. It implements backups.DB, and only
+// reads, except in StoreIdentity.
 type Server struct {
 	remote.Backups
 	WithHistory bool // its snapshots also hold its history
@@ -117,17 +36,17 @@ type Server struct {
 	derived  string             // the identity for StoreIdentity to store; "" if the server has one
 }
 
-// NewServer returns the DB for the store at url. It returns an error if the database does not exist.
+// NewServer returns the Server for the store at url. It fails if the database does not exist.
 func NewServer(ctx context.Context, store remote.Backups, url string) (*Server, error) {
 	text, syncID, err := store.Identity(ctx)
 	if err != nil {
 		return nil, err
 	}
-	id := parseServerIdentity(text, syncID, url)
+	id := serverid.Parse(text, syncID, url)
 
 	// Use a manifest to encode the provenance and the settings as a directory would.
 	var man manifest.Manifest
-	man.SetProvenance(id.location, id.restored)
+	man.SetProvenance(id.Location, id.Restored)
 	settings, err := store.Settings(ctx)
 	if err != nil {
 		return nil, err
@@ -159,26 +78,25 @@ func (s *Server) StoreIdentity(ctx context.Context) {
 	_ = s.SetIdentity(ctx, s.derived)
 }
 
-// HistoryNotes returns what to tell the user after a snapshot of db was written.
-func HistoryNotes(db DB) (n Notices) {
-	if server, ok := db.(*Server); ok && !server.WithHistory {
-		n.notef("a snapshot has no history unless you add --history; earlier revisions stay on the server")
-	}
-	return n
-}
+// Created returns the time at which the database was created or restored.
+func (s *Server) Created() time.Time { return s.identity.Created }
 
-// Source implements DB.
+// Provenance returns the location and the last restore that its snapshots record.
+func (s *Server) Provenance() manifest.Provenance { return manifest.ProvenanceIn(s.settings) }
+
+// Source returns the database ID and the copy ID, as its snapshots record them.
 func (s *Server) Source() string { return s.identity.Source() }
 
-// EndUnknown implements DB. Only a database in a directory can be in that state.
+// EndUnknown returns false, because only the log in a directory can lose its end unnoticed.
 func (*Server) EndUnknown() bool { return false }
 
-// Follows implements DB.
+// Follows returns nil if the database descends from the state with this revision and stamp, and
+// backup.ErrOtherHistory if the two have diverged. Any other error means that it cannot tell.
 func (s *Server) Follows(ctx context.Context, rev engine.Rev, stamp engine.Stamp) error {
 	c, err := s.Commit(ctx, rev)
 	switch {
 	case err == nil && c.Stamp == stamp:
-	case stamp <= manifest.ProvenanceIn(s.settings).Restored.Stamp:
+	case stamp <= s.Provenance().Restored.Stamp:
 		// The state precedes the last restore. Not every restore keeps the revision numbers, so a
 		// mismatch does not prove that the histories have diverged.
 		return fmt.Errorf("revision %d: %w", rev, engine.ErrHistoryGone)
@@ -188,10 +106,11 @@ func (s *Server) Follows(ctx context.Context, rev engine.Rev, stamp engine.Stamp
 	return err
 }
 
-// Snapshot implements DB.
+// Snapshot saves the newest state in a new file, and verifies it.
 func (s *Server) Snapshot(ctx context.Context, path string) (saved backup.Info, err error) {
 	err = snapshotfile.SaveStream(path, "", func(out io.Writer) error {
-		_, err := WritePlain(ctx, s, out, engine.Newest)
+		begin := func(backup.Info) (io.Writer, error) { return out, nil }
+		_, err := s.SaveSnapshot(ctx, engine.Newest, local.SnapshotOptions{Begin: begin})
 		return err
 	}, func(temp string) (err error) {
 		saved, err = verifyUnmapped(ctx, temp)
@@ -204,14 +123,15 @@ func (s *Server) Snapshot(ctx context.Context, path string) (saved backup.Info, 
 // verifyUnmapped verifies a plain snapshot one block at a time. backup.Verify would map the whole
 // file, which counts toward the memory use of the process.
 func verifyUnmapped(ctx context.Context, path string) (info backup.Info, err error) {
-	err = withPlainContent(path, func(content *io.SectionReader) error {
+	err = snapshotfile.WithContent(path, func(content *io.SectionReader) error {
 		info, err = snapshotfile.VerifyFrom(ctx, content, path)
 		return err
 	})
 	return info, err
 }
 
-// SaveSnapshot implements DB.
+// SaveSnapshot writes the state of a revision, which may be engine.Newest, to the stream that
+// to.Begin returns.
 func (s *Server) SaveSnapshot(ctx context.Context, at engine.Rev, to local.SnapshotOptions) (backup.Info, error) {
 	if s.WithHistory {
 		return s.writeWithHistory(ctx, at, to.Begin)

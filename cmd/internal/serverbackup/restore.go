@@ -1,4 +1,4 @@
-package backups
+package serverbackup
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/serverid"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/disk/manifest"
@@ -38,23 +39,23 @@ import (
 // from which the command sync tells which of two databases has the newer value, or that their
 // writes conflict.
 
-// RestoreToServer verifies the plain snapshot at the path snapshot, and restores it into the empty
+// Restore verifies the plain snapshot at the path snapshot, and restores it into the empty
 // database at url. Like a restored directory, the database becomes a new copy of the database in
 // the snapshot. Of the settings, it gets only history.keep, which a refill never shortens.
 //
 // If withHistory is set, the database gets every state in the snapshot, or the error is a
 // transfer.ErrPartialHistory.
-func RestoreToServer(ctx context.Context, snapshot string, server remote.Backups, url string, withHistory bool) (backup.Info, error) {
+func Restore(ctx context.Context, snapshot string, server remote.Backups, url string, withHistory bool) (backup.Info, error) {
 	info, err := verifyUnmapped(ctx, snapshot)
 	if err != nil {
 		return info, err
 	}
-	isNew, err := CheckServerTarget(ctx, server, url, withHistory)
+	isNew, err := CheckTarget(ctx, server, url, withHistory)
 	if err != nil {
 		return info, err
 	}
 
-	return info, withPlainContent(snapshot, func(content *io.SectionReader) error {
+	return info, snapshotfile.WithContent(snapshot, func(content *io.SectionReader) error {
 		t, err := table.OpenReader(content, filepath.Base(snapshot))
 		if err != nil {
 			return err
@@ -75,11 +76,13 @@ func RestoreToServer(ctx context.Context, snapshot string, server remote.Backups
 	})
 }
 
-// ErrNeedsNewName is the cause of a transfer.ErrPartialHistory if the keys of the target were all deleted.
+// ErrNeedsNewName is the cause of a transfer.ErrPartialHistory if the keys of the target were all
+// deleted.
 var ErrNeedsNewName = errors.New("only a new name can take a history")
 
-// CheckServerTarget is like the server's CanRestore, but also refuses to restore a history into a database that has its own.
-func CheckServerTarget(ctx context.Context, server remote.Backups, url string, withHistory bool) (isNew bool, err error) {
+// CheckTarget is like the server's CanRestore, but also refuses to restore a history into a
+// database that has its own.
+func CheckTarget(ctx context.Context, server remote.Backups, url string, withHistory bool) (isNew bool, err error) {
 	isNew, err = server.CanRestore(ctx)
 	if err == nil && withHistory && !isNew {
 		err = fmt.Errorf("%w: %s has been in use, and %w", transfer.ErrPartialHistory, url, ErrNeedsNewName)
@@ -87,14 +90,14 @@ func CheckServerTarget(ctx context.Context, server remote.Backups, url string, w
 	return isNew, err
 }
 
-// A serverRestore is the state of RestoreToServer.
+// A serverRestore is the state of Restore.
 type serverRestore struct {
 	server   remote.Backups
 	path     string // of the snapshot
 	info     backup.Info
 	reader   *transfer.Reader
 	keep     string // the setting history.keep in the snapshot
-	identity string // the text of the serverIdentity that the database gets
+	identity string // the text of the serverid.Identity that the database gets
 }
 
 // create restores into a new database.
@@ -103,7 +106,8 @@ func (r *serverRestore) create(ctx context.Context, withHistory bool) error {
 	if err != nil {
 		return err
 	}
-	if err := r.addPendingSyncMetadata(ctx, withHistory && HasHistory(r.info)); err != nil {
+	hasHistory := r.info.History.From != 0
+	if err := r.addPendingSyncMetadata(ctx, withHistory && hasHistory); err != nil {
 		return err
 	}
 	return r.server.Restore(ctx, image)
@@ -219,19 +223,20 @@ func (r *serverRestore) extendRetention(ctx context.Context) error {
 	return r.server.SetSetting(ctx, setting.Keep, r.keep)
 }
 
-// restoredIdentity returns the identity that makes the database at url a new copy of the database in a snapshot.
+// restoredIdentity returns the identity that makes the database at url a new copy of the database
+// in a snapshot.
 func restoredIdentity(ctx context.Context, snapshot *table.Info, server remote.Backups, url string) string {
 	// The error is ignored, because an unfinished restore has no identity to read.
 	text, syncID, _ := server.Identity(ctx)
-	previous := parseServerIdentity(text, syncID, url)
+	previous := serverid.Parse(text, syncID, url)
 
-	id := newServerIdentity(url)
+	id := serverid.New(url)
 	id.ID = snapshot.Database
 	if id.ID == previous.ID {
 		// The database is restored over itself. Keeping its location continues its series, even if
 		// the URL has changed.
-		id.location = previous.location
+		id.Location = previous.Location
 	}
-	id.restored = manifest.Restore{Stamp: snapshot.SnapshotStamp, Copy: id.Copy}
+	id.Restored = manifest.Restore{Stamp: snapshot.SnapshotStamp, Copy: id.Copy}
 	return id.String()
 }

@@ -1,4 +1,4 @@
-package backups
+package serverbackup
 
 import (
 	"context"
@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/backup"
 	"kvsh/engine/disk/manifest"
+	"kvsh/engine/local"
 	"kvsh/engine/remote"
 	"kvsh/engine/remote/transfer"
 )
@@ -63,8 +65,8 @@ func TestHistoryOfRecreatedServer(t *testing.T) {
 		man.SetProvenance(manifest.Location{}, manifest.Restore{Stamp: test.restored})
 		store := &fakeStore{outline: transfer.Outline{Base: test.base}}
 		server := Server{Backups: store, WithHistory: true, settings: man.Settings}
-		if got, err := server.historySummary(t.Context(), 9); err != nil || got.From != test.wantFrom {
-			t.Errorf("%+v: historySummary() = %v, %v", test, got, err)
+		if got, err := server.HistorySummary(t.Context(), 9); err != nil || got.From != test.wantFrom {
+			t.Errorf("%+v: HistorySummary() = %v, %v", test, got, err)
 		}
 	}
 }
@@ -83,7 +85,8 @@ func TestServerChangesDuringSnapshot(t *testing.T) {
 		"forget":               {fakeStore{erasures: []engine.Erasure{{First: 1}}}, engine.ErrUnavailable, 1},
 	} {
 		server := Server{Backups: &test.store, WithHistory: true}
-		_, err := WritePlain(t.Context(), &server, io.Discard, engine.Newest)
+		discard := func(backup.Info) (io.Writer, error) { return io.Discard, nil }
+		_, err := server.SaveSnapshot(t.Context(), engine.Newest, local.SnapshotOptions{Begin: discard})
 		if !errors.Is(err, test.want) || test.store.logReads != test.wantLogReads {
 			t.Errorf("%s: %v after %d reads of the log, want %v after %d", name, err, test.store.logReads, test.want, test.wantLogReads)
 		}

@@ -1,4 +1,4 @@
-package backups
+package serverbackup
 
 import (
 	"context"
@@ -146,7 +146,7 @@ func (s *Server) historyBounds(ctx context.Context) (transfer.Outline, error) {
 	if err != nil {
 		return transfer.Outline{}, err
 	}
-	restoredStamp := manifest.ProvenanceIn(s.settings).Restored.Stamp
+	restoredStamp := s.Provenance().Restored.Stamp
 	wasRestored := restoredStamp != 0
 	looksComplete := bounds.Base == 0
 	if !wasRestored || !looksComplete {
@@ -182,14 +182,16 @@ func (s *Server) manifestOf(bounds transfer.Outline, rev engine.Rev) *manifest.M
 	if bounds.Expired.After(bounds.Stamp.Time()) {
 		man.SetPurged(rev, bounds.Expired)
 	}
-	man.SetErasures(filter(bounds.Erasures, func(e engine.Erasure) bool { return e.First <= rev }))
+
+	isLater := func(e engine.Erasure) bool { return e.First > rev }
+	man.SetErasures(slices.DeleteFunc(slices.Clone(bounds.Erasures), isLater))
 	return man
 }
 
-// historySummary returns the summary that a snapshot of the revision rev would have, so that a
+// HistorySummary returns the summary that a snapshot of the revision rev would have, so that a
 // backup job can tell whether its last snapshot is up to date. It is zero unless s.WithHistory is
 // set.
-func (s *Server) historySummary(ctx context.Context, rev engine.Rev) (manifest.History, error) {
+func (s *Server) HistorySummary(ctx context.Context, rev engine.Rev) (manifest.History, error) {
 	if !s.WithHistory {
 		return manifest.History{}, nil
 	}
