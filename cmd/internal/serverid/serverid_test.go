@@ -8,7 +8,8 @@ import (
 	"kvsh/engine/disk/manifest"
 )
 
-// A database without a stored ID keeps the one that release 0.5.0 derived, or its snapshots would seem to be of another database.
+// A database without a stored ID keeps the one that release 0.5.0 derived, or its snapshots
+// would seem to be of another database.
 func TestDerivedIDIgnoresTheMachine(t *testing.T) {
 	want := sha256.Sum256([]byte(manifest.LocationOn("localhost", "app").String()))
 	if got := Parse("", 0, "redis://localhost/app").ID; got != [16]byte(want[:]) {

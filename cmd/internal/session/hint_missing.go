@@ -15,7 +15,14 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// This file has the hints for a path that leads to no database, or to nothing at all.
+// This file has the hints for a path that leads to no database, or to nothing at all:
+//
+//	the path                           the advice
+//	is a directory of snapshots        name one of its files, or restore from it
+//	is a directory with other files    use a new subdirectory
+//	begins with an unexpanded ~        write the full path
+//	lacks its parent directory         check the path and the mounts
+//	does not exist                     restore a backup, or run init
 
 // createAdvice introduces a suggested init command. It mentions a restore first, because kvsh
 // cannot tell a database that was never created from one that was lost.
