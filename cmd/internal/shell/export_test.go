@@ -1,6 +1,3 @@
 package shell
 
-var (
-	CheckPipeDatabase = (*Runner).checkPipeDatabase
-	AcceptLineBreaks  = (*Runner).acceptLineBreaks
-)
+var AcceptLineBreaks = (*Runner).acceptLineBreaks
