@@ -93,3 +93,13 @@ func bracketedLength(text string) int {
 	}
 	return notClosed
 }
+
+// indexAnyOrEnd returns the offset of the first of chars in src[from:], counted from the beginning
+// of src, or len(src) if there is none.
+func indexAnyOrEnd(src string, from int, chars string) int {
+	n := strings.IndexAny(src[from:], chars)
+	if n < 0 {
+		return len(src)
+	}
+	return from + n
+}

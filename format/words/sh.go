@@ -2,7 +2,6 @@ package words
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -17,7 +16,8 @@ import (
 //	refused if from sh   a=1&b=2  n<4  a\*  $5  a:$id  a{1,2}  "$HOME"  "C:\new"
 //	accepted             anything in single quotes or in valid JSON
 
-// IsFromSh reports whether a command starts with the name of the program, as a line copied from sh does.
+// IsFromSh reports whether a command starts with the name of the program, as a line copied from sh
+// does.
 func (c Command) IsFromSh() bool {
 	w := c.Words
 	return w[0].Text == "kvsh" || (len(w) > 1 && w[0].Text == "$" && w[1].Text == "kvsh")
@@ -28,38 +28,44 @@ func (c Command) IsFromSh() bool {
 // this check, so most of that syntax is data there.
 func FindShSyntax(src string, commands []Command) *SyntaxError {
 	for _, c := range commands {
-		for i, w := range c.Words {
-			// In a condition such as -w age>30, the > is a comparison.
-			isCondition := i > 0 && (c.Words[i-1].Text == "-w" || c.Words[i-1].Text == "--where")
-			if isCondition && !c.IsFromSh() {
-				w = afterGreaterThan(src, w)
-			}
-			at, mark := shSyntaxIn(src, w, c.IsFromSh())
-			if mark == "" {
-				continue
-			}
-			e := shSyntaxError(at, mark)
-			if mark == "<" && at == w.Start {
-				e.Fixed = withFileOperand(src, c.Words[:i], c.Words[i:])
-			}
-			return e
+		if at, mark := shSyntaxInWords(src, c); mark != "" {
+			return shSyntaxError(at, mark)
 		}
-
-		// Check the redirection too. Split takes || and |& for a pipe whose target begins with the
-		// second character.
-		switch c.Redirect {
-		case ToFile, AddFile:
-			if at, mark := shSyntaxIn(src, c.File, c.IsFromSh()); mark != "" {
-				return shSyntaxError(at, mark)
-			}
-		case ToPipe:
-			if c.Target[0] == '|' || c.Target[0] == '&' {
-				end := c.Words[len(c.Words)-1].End
-				return shSyntaxError(end+strings.IndexByte(src[end:], '|'), "|"+c.Target[:1])
-			}
+		if at, mark := shSyntaxInRedirection(src, c); mark != "" {
+			return shSyntaxError(at, mark)
 		}
 	}
 	return nil
+}
+
+// shSyntaxInWords returns the first mark in the words of c and its offset in src, or an empty mark.
+func shSyntaxInWords(src string, c Command) (at int, mark string) {
+	for i, w := range c.Words {
+		// In a condition such as -w age>30, the > is a comparison.
+		isCondition := i > 0 && (c.Words[i-1].Text == "-w" || c.Words[i-1].Text == "--where")
+		if isCondition && !c.IsFromSh() {
+			w = afterGreaterThan(src, w)
+		}
+		if at, mark := shSyntaxIn(src, w, c.IsFromSh()); mark != "" {
+			return at, mark
+		}
+	}
+	return 0, ""
+}
+
+// shSyntaxInRedirection is like shSyntaxInWords for the redirection of c.
+func shSyntaxInRedirection(src string, c Command) (at int, mark string) {
+	switch c.Redirect {
+	case ToFile, AddFile:
+		return shSyntaxIn(src, c.File, c.IsFromSh())
+	case ToPipe:
+		// Split takes || and |& for a pipe whose target begins with the second character.
+		if c.Target[0] == '|' || c.Target[0] == '&' {
+			end := c.Words[len(c.Words)-1].End
+			return end + strings.IndexByte(src[end:], '|'), "|" + c.Target[:1]
+		}
+	}
+	return 0, ""
 }
 
 // afterGreaterThan returns a condition such as age>30 with its Start moved past the >, so that the
@@ -79,6 +85,8 @@ func shSyntaxError(at int, mark string) *SyntaxError {
 	switch mark {
 	case "&&":
 		hint = `separate commands with ";", or ` + hint
+	case "<":
+		hint = "set --file FILE KEY and import FILE read a file; " + hint
 	case "|", ">":
 		problem, hint = "inside a word is ambiguous", "to redirect the output, put a space before "+mark
 	}
@@ -160,7 +168,8 @@ func unquotedMark(before, rest string, fromSh bool) string {
 	return ""
 }
 
-// shSyntaxInDoubleQuotes returns the first part of a double-quoted text that sh and kvsh read differently, and its offset.
+// shSyntaxInDoubleQuotes returns the first part of a double-quoted text that sh and kvsh read
+// differently, and its offset.
 func shSyntaxInDoubleQuotes(text string) (at int, mark string) {
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
@@ -204,38 +213,3 @@ func isBraceExpansion(text string) bool {
 }
 
 func isDescriptor(text string) bool { return len(text) == 1 && '0' <= text[0] && text[0] <= '9' }
-
-// withFileOperand suggests a line that opens a file itself instead of redirecting its input:
-//
-//	set KEY < FILE   becomes   set --file FILE KEY
-//	import < FILE    becomes   import FILE
-//
-// command is the words before the <, and input is the words from the < on. The result is "" for any
-// other command, or if FILE is not a simple name.
-func withFileOperand(src string, command, input []Word) string {
-	file := strings.TrimSpace(src[input[0].Start+1 : input[len(input)-1].End])
-	if file == "" || strings.ContainsAny(file, " \t<>&|()$`") {
-		return ""
-	}
-
-	// Drop the arguments that ask for standard input.
-	var line []string
-	for _, w := range command {
-		if !slices.Contains([]string{"-i", "--stdin", "-"}, w.Text) {
-			line = append(line, src[w.Start:w.End])
-		}
-	}
-
-	switch n := len(line); {
-	case n >= 2 && isSet(line[n-2]):
-		line = slices.Insert(line, n-1, "--file", file)
-	case n >= 1 && line[n-1] == "import":
-		line = append(line, file)
-	default:
-		return ""
-	}
-	return strings.Join(line, " ")
-}
-
-// isSet reports whether a word names the command that sets one key.
-func isSet(word string) bool { return word == "set" || word == "put" }

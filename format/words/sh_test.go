@@ -46,16 +46,10 @@ func TestFindShSyntax(t *testing.T) {
 	}
 }
 
-func TestFindShSyntaxSuggestsFile(t *testing.T) {
-	for src, want := range map[string]string{
-		"set w < j":         "set --file j w",
-		"kvsh set -i w <j":  "kvsh set --file j w",
-		"import - < a.csv":  "import a.csv",
-		"set rule a < b":    "",
-		"set w <b>bold</b>": "",
-	} {
-		if e := findIn(t, src); e == nil || e.Fixed != want {
-			t.Errorf("FindShSyntax(%q) = %#v, want the line %q", src, e, want)
+func TestFindShSyntaxSaysHowToReadFile(t *testing.T) {
+	for _, src := range []string{"set w < j", "kvsh set -i w <j", "import - < a.csv"} {
+		if e := findIn(t, src); e == nil || !strings.Contains(e.Hint, "set --file FILE KEY and import FILE") {
+			t.Errorf("FindShSyntax(%q) = %#v, want a hint about files", src, e)
 		}
 	}
 }

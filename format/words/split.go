@@ -74,14 +74,11 @@ type SyntaxError struct {
 	// ShellOnly is set if a script has an unquoted operator, such as | or >. It is that operator.
 	ShellOnly string
 
-	// Line is the line with the error. It is set for a bad redirection, and normally for a quote
-	// inside a word.
+	// Line is the line with the error. It is set for a bad redirection, and for a quote inside a
+	// word.
 	Line string
 
-	// Fixed, if not empty, is a corrected line to suggest to the user.
-	Fixed string
-
-	// Hint says what to type instead, if there is no Fixed.
+	// Hint, if not empty, says what to type instead.
 	Hint string
 }
 
@@ -116,7 +113,6 @@ type splitter struct {
 	grammar           Grammar
 	commands          []Command // the finished commands
 	words             []Word    // the words of the current command
-	shQuoting         bool      // as in sh, quotes may be anywhere in a word, and \' is a quote
 	rejectedJSONBytes int       // bytes that were scanned as JSON and turned out not to be
 	script            *Script   // supplies further lines, or nil
 	escapeErr         error     // see deferEscapeError
@@ -295,7 +291,7 @@ func (s *splitter) readWord() (Word, error) {
 		var part string
 		var err error
 		switch {
-		case isQuote(c) && isBare && !s.shQuoting:
+		case isQuote(c) && isBare:
 			part, err = s.readQuotedValue(w.Start)
 			if c == '"' {
 				w.InDoubleQuotes = len(part)
@@ -356,23 +352,10 @@ func (s *splitter) readQuotedValue(wordStart int) (string, error) {
 	return part, err
 }
 
-// readBare reads unquoted text up to the end of the word or the next quote. With shQuoting, an
-// escaped quote is a part of its own, and yields the quote without the backslash.
+// readBare reads unquoted text up to the end of the word or the next quote.
 func (s *splitter) readBare() string {
 	start := s.pos
-	for s.pos < len(s.src) {
-		c := s.src[s.pos]
-		if endsWord(c) || isQuote(c) {
-			break
-		}
-		isEscapedQuote := c == '\\' && s.pos+1 < len(s.src) && isQuote(s.src[s.pos+1])
-		if isEscapedQuote && s.shQuoting { // 'it'\''s'
-			if s.pos == start {
-				s.pos += 2
-				return s.src[start+1 : s.pos]
-			}
-			break
-		}
+	for s.pos < len(s.src) && !endsWord(s.src[s.pos]) && !isQuote(s.src[s.pos]) {
 		s.pos++
 	}
 	return s.src[start:s.pos]

@@ -83,36 +83,35 @@ func TestSplitErrors(t *testing.T) {
 	}
 }
 
-// A quote within a bare word is an error, which shows what was meant.
+// A quote within a bare word is an error, which says how to quote the word.
 func TestSplitStrayQuotes(t *testing.T) {
 	for _, c := range []struct {
 		src    string
 		offset int
-		fixed  string
 	}{
-		{`a; set k it's`, 11, `a; set k "it's"`},
-		{`set k 5"x7"`, 7, ""},
-		{`set k 'it'\''s'`, 6, `set k "it's"`},
-		{`set 'O'Brien' 0171`, 4, `set "O'Brien" 0171`},
-		{`set 'Anna's mum' 0171`, 15, `set "Anna's mum" 0171`},
-		{`set k 'O'Brien's`, 6, ""},
-		{"set 'a\nb'c' x", 4, ""},
-		{`set k \"a\"`, 7, `set k '"a"'`},
-		{`set k $'a\nb'`, 7, ""},
-		{`set k don't do what he's told`, 9, `set k "don't do what he's told"`},
-		{`del -M don't a`, 10, ""},
-		{`get it's; a`, 6, `get "it's"; a`},
-		{`del user:'a b' -y`, 9, `del 'user:a b' -y`},
+		{`a; set k it's`, 11},
+		{`set k 5"x7"`, 7},
+		{`set k 'it'\''s'`, 6},
+		{`set 'O'Brien' 0171`, 4},
+		{`set 'Anna's mum' 0171`, 15},
+		{`set k 'O'Brien's`, 6},
+		{"set 'a\nb'c' x", 4},
+		{`set k \"a\"`, 7},
+		{`set k $'a\nb'`, 7},
+		{`set k don't do what he's told`, 9},
+		{`del -M don't a`, 10},
+		{`get it's; a`, 6},
+		{`del user:'a b' -y`, 9},
 	} {
 		got, err := Split(nil, c.src, ScriptGrammar)
 		var syntax *SyntaxError
-		if !errors.As(err, &syntax) || syntax.Offset != c.offset || syntax.Fixed != c.fixed || syntax.Open {
-			t.Errorf("Split(%q) = %q, %#v, want offset %d and the line %q", c.src, texts(got), err, c.offset, c.fixed)
+		if !errors.As(err, &syntax) || syntax.Offset != c.offset || syntax.Hint != strayQuoteHint || syntax.Open {
+			t.Errorf("Split(%q) = %q, %#v, want offset %d and a hint", c.src, texts(got), err, c.offset)
 		}
 	}
 }
 
-// Broken JSON is reported at its mistake, and without a corrected line, which would store it as text.
+// Broken JSON is reported at its mistake, and without the advice to quote it, which would store it as text.
 func TestSplitBrokenJSON(t *testing.T) {
 	for src, offset := range map[string]int{
 		"a\nset j {a: \"x  y\"} # b\nc": 9,
@@ -125,7 +124,7 @@ func TestSplitBrokenJSON(t *testing.T) {
 	} {
 		_, err := Split(nil, src, ScriptGrammar)
 		var syntax *SyntaxError
-		if !errors.As(err, &syntax) || syntax.Offset != offset || syntax.Fixed != "" || !strings.HasPrefix(syntax.Reason, "invalid JSON: ") {
+		if !errors.As(err, &syntax) || syntax.Offset != offset || syntax.Hint == strayQuoteHint || !strings.HasPrefix(syntax.Reason, "invalid JSON: ") {
 			t.Errorf("Split(%q) = %#v, want invalid JSON at offset %d", src, err, offset)
 		}
 	}
@@ -296,7 +295,7 @@ func TestScriptPositions(t *testing.T) {
 	}
 	want := []string{
 		"file:1:1 a", "file:3:3 b", "file:3:6 c", "file:4:5 d", `file:5:4: unknown escape "\\q" in "…"`, "file:6:1 f",
-		"file:7:1 g", "file:8:1 x:", "file:9:1 }", "file:10:5: a quote inside a word: put quotes around the whole word", "file:11:1 i", "file:14:1 k",
+		"file:7:1 g", "file:8:1 x:", "file:9:1 }", "file:10:5: a quote inside a word", "file:11:1 i", "file:14:1 k",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("Script(%q) = %q, want %q", src, got, want)

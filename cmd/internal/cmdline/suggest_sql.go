@@ -37,29 +37,18 @@ func sqlHint(statement string) notice.Notice {
 	return notice.Note(noSQL, export.WithLabel("to query with SQL, export a table to sqlite3"))
 }
 
-// unquotedFormula matches a line in which "and" or "or" follows the argument of --where, as in -w
-// n>5 and n<9. Such a condition should have been quoted as a whole.
-var unquotedFormula = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\s(-w|--where)\s+("[^"]*"|[^\s'"]+)\s+(?i:and|or)\s`)
-})
-
 const quoteCondition = `put the whole condition in double quotes, as in -w "n>5 and city='Rome'"`
 
-// ExplainSQL improves the error for a line that could not be split into words. A words.SyntaxError
-// may suggest a corrected line, but that line would fail too if it is SQL, or if it has a --where
-// condition that is only partly quoted. ExplainSQL then replaces the suggestion with a hint, which
-// modifies err. Any other error is returned unchanged.
+// ExplainSQL improves the error for a line that could not be split into words. If the line is SQL,
+// other quotes would not make it work, so ExplainSQL says that instead, which modifies err. Any
+// other error is returned unchanged.
 func ExplainSQL(err error) error {
 	e, ok := errors.AsType[*words.SyntaxError](err)
-	switch {
-	case !ok:
-	case sqlStatement().MatchString(e.Line):
-		e.Reason, e.Fixed = "unknown command "+quote.Word(strings.Fields(e.Line)[0]), ""
-		return &exit.Error{Err: err, Hint: sqlHint(e.Line)}
-	case unquotedFormula().MatchString(e.Fixed):
-		e.Fixed, e.Hint = "", quoteCondition
+	if !ok || !sqlStatement().MatchString(e.Line) {
+		return err
 	}
-	return err
+	e.Reason = "unknown command " + quote.Word(strings.Fields(e.Line)[0])
+	return &exit.Error{Err: err, Hint: sqlHint(e.Line)}
 }
 
 // WithFormulaHint adds a hint to e, the error about surplus operands, if they seem to be the rest

@@ -39,13 +39,8 @@ func reportSyntaxError(s *session.Session, source string, e *words.SyntaxError) 
 		// ExplainSQL needs the line, and not every error has it.
 		e.Line = source
 	}
-	err := cmdline.ExplainSQL(e)
-	if !startsWithCommand(e.Fixed) {
-		// Drop the correction, because other quotes would not make the line work.
-		e.Fixed = ""
-	}
 
-	s.ReportAt(err, markedExcerpt(&s.Streams, source, e.Offset))
+	s.ReportAt(cmdline.ExplainSQL(e), markedExcerpt(&s.Streams, source, e.Offset))
 	if isMultiline {
 		s.Alert("none of these lines was run")
 	}
