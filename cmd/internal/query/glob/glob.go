@@ -7,7 +7,8 @@
 //	[!a-z]   one character outside the set; [^a-z] is the same
 //	\*       the character after the backslash
 //
-// A byte that is not valid UTF-8 counts as one character.
+// A byte that is not valid UTF-8 counts as one character. MatchRedis has the slightly different
+// rules of Redis.
 //
 // path.Match does not fit keys, because its * stops at a slash: user* would miss user/1. The
 // library gobwas/glob refuses a set of several ranges, such as [a-z0-9].
@@ -83,12 +84,29 @@ func Cut(pattern []byte) (literal string, rest []byte) {
 }
 
 // Match reports whether a pattern matches a whole key. If ctx ends during a long match, it gives up
-// and returns true, as engine.Range.Match allows.
+// and returns true, as engine.Range.Match allows. The caller must then check ctx itself.
+func Match(ctx context.Context, pattern, key []byte) bool {
+	return match(ctx, shellSyntax, pattern, key)
+}
+
+// A syntax selects the rules for the elements of a pattern other than the star.
+type syntax uint8
+
+const (
+	shellSyntax syntax = iota // see matchOne
+	redisSyntax               // see matchByte
+)
+
+// stepsPerCheck is about how many bytes of the pattern match examines between two checks of its
+// context.
+const stepsPerCheck = 1 << 16
+
+// match implements Match and MatchRedis.
 //
 // A star matches no text at first. After a mismatch, the latest star takes one more character, and
 // matching resumes behind it. Earlier stars are never revisited, so the time is at most
 // proportional to the product of the two lengths.
-func Match(ctx context.Context, pattern, key []byte) bool {
+func match(ctx context.Context, rules syntax, pattern, key []byte) bool {
 	// p and at are the current offsets in pattern and key. star is the offset of the latest star in
 	// pattern, or -1, and from is the offset in key where the text that this star matches ends.
 	p, star, from := 0, -1, 0
@@ -100,9 +118,21 @@ func Match(ctx context.Context, pattern, key []byte) bool {
 			continue
 		}
 
-		c, size := char(key[at:])
-		n, ok := matchOne(pattern[p:], c)
-		if steps += n + 1; steps > 1<<16 {
+		// Compare the next element, of n bytes, with the next character, of size bytes.
+		n, size, ok := 1, 1, false
+		switch {
+		case p < len(pattern) && isPlain(pattern[p]):
+			ok = pattern[p] == key[at]
+		case rules == redisSyntax:
+			n, ok = matchByte(pattern[p:], key[at])
+		default:
+			var c rune
+			c, size = char(key[at:])
+			n, ok = matchOne(pattern[p:], c)
+		}
+
+		steps += n + 1
+		if steps > stepsPerCheck {
 			steps = 0
 			if ctx.Err() != nil {
 				return true
@@ -118,7 +148,9 @@ func Match(ctx context.Context, pattern, key []byte) bool {
 		if star < 0 {
 			return false
 		}
-		_, size = char(key[from:])
+		if rules == shellSyntax {
+			_, size = char(key[from:])
+		}
 		from += size
 		p, at = star+1, from
 	}
@@ -126,6 +158,10 @@ func Match(ctx context.Context, pattern, key []byte) bool {
 	// The key is used up, so only stars may remain in the pattern.
 	return len(bytes.Trim(pattern[p:], "*")) == 0
 }
+
+// isPlain reports whether a byte of a pattern, other than a star, is an ASCII character that stands
+// for itself. That is the common case, and means the same in both syntaxes.
+func isPlain(b byte) bool { return b < utf8.RuneSelf && b != '?' && b != '[' && b != '\\' }
 
 // matchOne reports whether c matches the first element of a pattern: a character, an escaped
 // character, a ? or a set. It takes a star for an ordinary character. n is the length of the
@@ -136,8 +172,6 @@ func matchOne(pattern []byte, c rune) (n int, ok bool) {
 		return 0, false
 	case pattern[0] == '?':
 		return 1, true
-	case pattern[0] != '[' && pattern[0] != '\\' && pattern[0] < utf8.RuneSelf: // the common case of plain ASCII
-		return 1, rune(pattern[0]) == c
 	case pattern[0] != '[':
 		p, n := Unescape(pattern)
 		return n, p == c

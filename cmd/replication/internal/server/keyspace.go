@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/query/glob"
 	"kvsh/engine"
 	"kvsh/format/redis"
 	"kvsh/format/secret"
@@ -49,8 +50,9 @@ func (c *conn) keys(r *request) error {
 
 	var found []string
 	size := 0 // roughly the size of the reply, including the framing of each key
-	matches := func(key []byte) bool { return match(ctx, r.words[1], key) }
-	for key, err := range c.scanKeys(c.db, engine.Range{Prefix: literal(r.words[1]), Match: matches}) {
+	prefix, _ := glob.Cut(r.words[1])
+	matches := func(key []byte) bool { return glob.MatchRedis(ctx, r.words[1], key) }
+	for key, err := range c.scanKeys(c.db, engine.Range{Prefix: prefix, Match: matches}) {
 		size += len(key) + len("$1\r\n\r\n")
 		switch {
 		case err != nil:
@@ -121,11 +123,12 @@ func (c *conn) scan(r *request) error {
 
 	var found []string
 	last, n, size := "", int64(0), 0
-	for key, err := range c.scanKeys(c.db, engine.Range{From: from, Prefix: literal(pattern), Limit: int(count)}) {
+	prefix, _ := glob.Cut(pattern)
+	for key, err := range c.scanKeys(c.db, engine.Range{From: from, Prefix: prefix, Limit: int(count)}) {
 		if err != nil {
 			return err
 		}
-		if n, last = n+1, key; kind == "string" && match(ctx, pattern, []byte(key)) {
+		if n, last = n+1, key; kind == "string" && glob.MatchRedis(ctx, pattern, []byte(key)) {
 			size += len(key) + wordSize
 			c.acquireSlotFor(size)
 			found = append(found, key)
