@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/remote/etcdtest"
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/redistest"
 	"kvsh/scripts/search"
 )
 

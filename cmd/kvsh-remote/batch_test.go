@@ -9,7 +9,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/history"
-	"kvsh/engine/remote/etcdtest"
+	"kvsh/scripts/etcdtest"
 )
 
 // Work that need not be atomic is divided into requests that etcd accepts.

@@ -9,7 +9,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/remote/prefetch"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/storetest"
 	"kvsh/scripts/testenv"
 )
 

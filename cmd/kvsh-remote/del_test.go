@@ -11,7 +11,7 @@ import (
 	"kvsh/cmd/internal/process/terminal"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/redistest"
 )
 
 // After FLUSHALL, the revisions begin again, so a new key seems older than the question.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/storetest"
 )
 
 // diff tells expiries from writes without a round trip for each key.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/redistest"
 )
 
 // documentedDifferences returns the command lines in the manual's table of differences, and whether each is refused.

@@ -10,11 +10,11 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/remote/etcd"
-	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/redis"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 // Concurrent calls of forget all record their erasures, and the record ends with the history.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/redistest"
 )
 
 // No command creates a database on a server that may evict it, unless the URL allows that.

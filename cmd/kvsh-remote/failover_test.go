@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/remote/etcdtest"
-	"kvsh/engine/remote/redistest"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 // Through a kill, a restart from an older state and a failover, each long-running command goes on or ends with a clear error.

@@ -13,13 +13,13 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/remote/etcd"
-	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/prefetch"
 	"kvsh/engine/remote/redis"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/redistest"
 	"kvsh/scripts/search"
+	"kvsh/scripts/storetest"
 )
 
 func openWithClock(t *testing.T, url string, now *time.Time) *store.Store {

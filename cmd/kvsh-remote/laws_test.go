@@ -8,8 +8,8 @@ import (
 	"kvsh/cmd/acceptance/lawtest"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/engine"
-	"kvsh/engine/remote/etcdtest"
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/redistest"
 )
 
 func TestLawsOnRedis(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 
 	"kvsh/cmd"
 	"kvsh/cmd/internal/show/changes"
-	"kvsh/engine/remote/etcdtest"
-	"kvsh/engine/remote/redistest"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )

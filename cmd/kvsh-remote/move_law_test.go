@@ -13,8 +13,8 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
-	"kvsh/engine/remote/etcdtest"
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/redistest"
 	"kvsh/scripts/search"
 )
 

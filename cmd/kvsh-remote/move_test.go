@@ -16,13 +16,13 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
-	"kvsh/engine/remote/etcdtest"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
 	"kvsh/engine/remote/transfer"
 	"kvsh/engine/setting"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/redistest"
 	"kvsh/scripts/search"
+	"kvsh/scripts/storetest"
 )
 
 // imageOf returns a backup of revision 1 without history.

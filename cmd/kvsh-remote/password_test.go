@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/redistest"
 )
 
 func TestPasswordFor(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/engine/remote/redistest"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 // numberedText joins the texts that format makes of the numbers below n.

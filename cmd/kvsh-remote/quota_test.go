@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/engine/remote/etcdtest"
+	"kvsh/scripts/etcdtest"
 )
 
 // Large writes bring the warning before etcd is full, long before the 100th revision.

@@ -10,7 +10,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/history"
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/redistest"
 )
 
 // Reads and dry runs need only read access, and attempt no write, before and after the first sync.

@@ -11,8 +11,8 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/remote"
-	"kvsh/engine/remote/redistest"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 // cutOff makes a server the replica of a master that cannot be reached.

@@ -12,8 +12,8 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/engine"
 	"kvsh/engine/remote"
-	"kvsh/engine/remote/redistest"
 	"kvsh/format/secret"
+	"kvsh/scripts/redistest"
 	"kvsh/scripts/search"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/redistest"
 )
 
 // A sheet revives no record in its own database, but adds that record to another on the same server.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/redistest"
 )
 
 // After a server has lost a database, its backup job fails until the user follows the hint.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/engine/remote/etcdtest"
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/redistest"
 )
 
 // A textServer is a server whose data can be saved and loaded as text. It does not use kvsh's own

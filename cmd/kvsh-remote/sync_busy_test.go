@@ -11,9 +11,9 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/local"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
 	"kvsh/engine/syncer"
+	"kvsh/scripts/redistest"
 )
 
 // A pairWriter is a store with another writer, which changes a counter before each View, and x and

@@ -14,8 +14,8 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/engine"
 	"kvsh/engine/local"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/syncer"
+	"kvsh/scripts/redistest"
 	"kvsh/scripts/search"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/redistest"
 	"kvsh/scripts/search"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/remote/etcdtest"
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/redistest"
 )
 
 func TestLargeUndoOnRedis(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"kvsh/cmd/internal/process/locks"
 	"kvsh/engine/remote"
-	"kvsh/engine/remote/etcdtest"
+	"kvsh/scripts/etcdtest"
 )
 
 func TestWorkersShareAQueueCheaply(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/storetest"
 )
 
 // A connection that the network has forgotten is replaced.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/storetest"
 )
 
 // A meter counts the requests of a client.

@@ -17,10 +17,10 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/enginetest"
-	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/etcdtest"
 	"kvsh/scripts/search"
+	"kvsh/scripts/storetest"
 	"kvsh/scripts/testenv"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/store"
+	"kvsh/scripts/etcdtest"
 )
 
 // A step of a restore is applied once, and only to the result of the previous step.

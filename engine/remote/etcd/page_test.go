@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
 	"kvsh/engine/remote/transfer"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/storetest"
 	"kvsh/scripts/testenv"
 )
 

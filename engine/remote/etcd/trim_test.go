@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/store"
+	"kvsh/scripts/etcdtest"
 )
 
 // A value that replaces a damaged version does not inherit its expiry or its tombstone.

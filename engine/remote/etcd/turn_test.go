@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/storetest"
 )
 
 // An agedBackend treats every transaction as old enough for an early turn, but not as starving.

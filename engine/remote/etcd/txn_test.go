@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/etcdtest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
 	"kvsh/engine/setting"
+	"kvsh/scripts/etcdtest"
+	"kvsh/scripts/storetest"
 )
 
 // A write that etcd applies although it answers "no space" is never reported as refused. A real etcd does that only in a race,

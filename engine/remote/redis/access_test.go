@@ -11,10 +11,10 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/local"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
 	"kvsh/engine/syncer"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 func connect(t *testing.T, address string, c store.Connection) *store.Store {

@@ -11,9 +11,9 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/remote"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 // A sentinel that does not know the master is no reason to give up while another one does.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
 	"kvsh/scripts/search"
+	"kvsh/scripts/storetest"
 )
 
 func TestMovedTo(t *testing.T) {

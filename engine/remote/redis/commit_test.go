@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 // The server checks more missed commits for a large transaction, but leaves many megabytes of them to the client.

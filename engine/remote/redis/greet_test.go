@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
+	"kvsh/scripts/redistest"
 )
 
 func TestServerWithoutAuthRevealsNoPassword(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/remote/redistest"
+	"kvsh/scripts/redistest"
 )
 
 func TestRenewalOvertakesASlowBatch(t *testing.T) {

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 // The index of expiries can outlive the versions. A value that is written afterwards must not be

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 // A server may be silent for a minute only while it copies large values.

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 func openBackend(t *testing.T, host string) *backend {

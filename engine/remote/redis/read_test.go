@@ -7,9 +7,9 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/remote/prefetch"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 // Redis disconnects a client whose answer exceeds its output buffer. The user "reader" may not run scripts.

@@ -14,11 +14,11 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/enginetest"
 	"kvsh/engine/local"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
 	"kvsh/engine/syncer"
+	"kvsh/scripts/redistest"
 	"kvsh/scripts/search"
+	"kvsh/scripts/storetest"
 )
 
 func open(t testing.TB, s *redistest.Server, name string, o store.Options) *store.Store {

@@ -5,9 +5,9 @@ import (
 	"syscall"
 	"testing"
 
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 // The first sentinel is believed, unless it says that it has no quorum and another sentinel has one.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"kvsh/engine"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/redistest"
+	"kvsh/scripts/storetest"
 )
 
 const appHead = "kvsh:{app}:head"

@@ -7,8 +7,8 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/remote/redis"
-	"kvsh/engine/remote/redistest"
 	"kvsh/engine/remote/store"
+	"kvsh/scripts/redistest"
 	"kvsh/scripts/search"
 )
 

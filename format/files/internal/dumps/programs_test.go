@@ -10,6 +10,7 @@ import (
 
 	"kvsh/format/files"
 	"kvsh/format/files/internal/filetest"
+	"kvsh/scripts/testenv"
 
 	"kvsh/format"
 )
@@ -19,7 +20,7 @@ import (
 
 // Ensure that db_load takes a dump, and that what db_dump writes comes back.
 func TestDumpBerkeleyDB(t *testing.T) {
-	filetest.NeedPrograms(t, "Berkeley DB takes a dump and gives it back", "db_load", "db_dump")
+	testenv.NeedPrograms(t, "Berkeley DB takes a dump and gives it back", "db_load", "db_dump")
 	rnd := rand.New(rand.NewPCG(1, 0))
 	want := filetest.DistinctRecords(rnd, 500, 600)
 	for i := range want {
@@ -53,7 +54,7 @@ func TestDumpBerkeleyDB(t *testing.T) {
 
 // Ensure that mdb_load takes a dump, and that what mdb_dump writes comes back.
 func TestDumpLMDB(t *testing.T) {
-	filetest.NeedPrograms(t, "but LMDB allows only a dump and gives it back", "mdb_load", "mdb_dump")
+	testenv.NeedPrograms(t, "but LMDB allows only a dump and gives it back", "mdb_load", "mdb_dump")
 	rnd := rand.New(rand.NewPCG(1, 0))
 	const longestKey = 511 // of LMDB
 	named := filetest.DistinctRecords(rnd, 300, longestKey)
@@ -83,7 +84,7 @@ func TestDumpLMDB(t *testing.T) {
 // Ensure that sqlite3 holds, byte for byte, what was exported for it, also after
 // a second time, and nothing of a file that was cut.
 func TestSQLProgram(t *testing.T) {
-	filetest.NeedPrograms(t, "sqlite3 takes an export", "sqlite3")
+	testenv.NeedPrograms(t, "sqlite3 takes an export", "sqlite3")
 	rnd := rand.New(rand.NewPCG(1, 0))
 	records := filetest.RandomRecords(rnd, files.JSONL, 300)
 	records = append(records, files.Record{Key: []byte("large"), Value: bytes.Repeat([]byte{0, '\'', 0xff}, 1<<16)})

@@ -32,7 +32,7 @@ type redisServer struct {
 func needRedis(t *testing.T, shows string) {
 	t.Helper()
 	testenv.NeedServer(t, "redis-server")
-	filetest.NeedPrograms(t, shows, "redis-server", "redis-cli")
+	testenv.NeedPrograms(t, shows, "redis-server", "redis-cli")
 	version := filetest.Run(t, nil, "redis-server", "--version") // Redis server v=7.0.15 sha=…
 	_, after, _ := bytes.Cut(version, []byte("v="))
 	major, _, _ := strings.Cut(string(after), ".")
@@ -126,7 +126,7 @@ func (s *redisServer) appendOnlyFile() []byte {
 
 // Wherever an append-only file is cut, the suggested command keeps as much as redis-check-aof does.
 func TestCutAppendOnlyFile(t *testing.T) {
-	filetest.NeedPrograms(t, "a cut file is shortened as Redis shortens it", "redis-check-aof")
+	testenv.NeedPrograms(t, "a cut file is shortened as Redis shortens it", "redis-check-aof")
 	s := newRedis(t, t.TempDir(), "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", "yes")
 	preambleSize := len(s.appendOnlyFile())
 	s.pipe([]byte(filetest.RESP("SET a 1\nMULTI\nSET b 2\nSET c 3\nEXEC\nSET d 4")))
@@ -389,7 +389,7 @@ func TestNewServers(t *testing.T) {
 			if program == "" {
 				t.Skipf("SKIP %s names no server: not shown that its files are read", name)
 			}
-			filetest.NeedPrograms(t, "files of "+program+" are read", "redis-cli")
+			testenv.NeedPrograms(t, "files of "+program+" are read", "redis-cli")
 			s := newServer(t, program, t.TempDir(), "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", "no")
 			for _, line := range []string{
 				"SET a 1", "SET b 2 EX 100000", "MSETEX 2 a 5 c 6 EX 100000", "COPY a d", "RENAME b e", "SET n 5",

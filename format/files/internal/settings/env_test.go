@@ -11,6 +11,7 @@ import (
 
 	"kvsh/format/files"
 	"kvsh/format/files/internal/filetest"
+	"kvsh/scripts/testenv"
 
 	"kvsh/scripts/search"
 )
@@ -74,7 +75,7 @@ func TestEnvExportReadsBack(t *testing.T) {
 
 // python-dotenv reads an export exactly, except for the values that the manual lists.
 func TestEnvExportForPythonDotenv(t *testing.T) {
-	filetest.NeedPrograms(t, "python-dotenv reads an export", "python3")
+	testenv.NeedPrograms(t, "python-dotenv reads an export", "python3")
 	if exec.Command("python3", "-c", "import dotenv").Run() != nil {
 		t.Skip("python-dotenv is not installed")
 	}

@@ -32,7 +32,7 @@ func checkAgainst(t *testing.T, f files.Format, file string, printed []byte) {
 
 // Quotes and comments of a .env file mean what they mean to sh.
 func TestEnvAsSh(t *testing.T) {
-	filetest.NeedPrograms(t, "settings are read as sh reads them", "sh")
+	testenv.NeedPrograms(t, "settings are read as sh reads them", "sh")
 	r := search.Rand(t)
 	var file, print strings.Builder
 	for i := range 500 {
@@ -125,7 +125,7 @@ func TestEnvNamesTheEscape(t *testing.T) {
 
 func TestPropertiesAsJava(t *testing.T) {
 	testenv.Slow(t)
-	filetest.NeedPrograms(t, "properties are read as Java reads them", "java", "javac")
+	testenv.NeedPrograms(t, "properties are read as Java reads them", "java", "javac")
 	const program = `public class Print { public static void main(String[] args) throws Exception {
 		var p = new java.util.Properties();
 		p.load(new java.io.InputStreamReader(System.in, "UTF-8"));
@@ -148,7 +148,7 @@ func TestPropertiesAsJava(t *testing.T) {
 }
 
 func TestINIAsPython(t *testing.T) {
-	filetest.NeedPrograms(t, "INI files are read as Python reads them", "python3")
+	testenv.NeedPrograms(t, "INI files are read as Python reads them", "python3")
 	const program = `
 import configparser, sys
 p = configparser.ConfigParser(interpolation=None)
@@ -170,7 +170,7 @@ for section in p.sections():
 }
 
 func TestEnvFromBash(t *testing.T) {
-	filetest.NeedPrograms(t, "the output of export -p is read back", "bash")
+	testenv.NeedPrograms(t, "the output of export -p is read back", "bash")
 	r := search.Rand(t)
 	script := "for name in $(compgen -e); do unset $name; done; export A; declare -irx N=7\n"
 	want := map[string]string{"N": "7"}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/storetest"
 	"kvsh/scripts/testenv"
 )
 

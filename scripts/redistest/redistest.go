@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/storetest"
 	"kvsh/scripts/testenv"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/remote/storetest"
+	"kvsh/scripts/storetest"
 )
 
 // A Cluster is a group of Redis servers with automatic failover: either a Redis Cluster
