@@ -90,7 +90,7 @@ var refusalMutants = []mutant{
 	},
 	{
 		name: "where: a near miss fails", promise: "a query is right, or fails", file: "cmd/internal/query/unseen_fields.go",
-		old: `case check.isNearMiss:`, new: `case false:`,
+		old: `case check.similarField != "":`, new: `case false:`,
 		tests: "^TestScripts$/^wrong_answers$",
 	},
 	{

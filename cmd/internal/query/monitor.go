@@ -10,7 +10,6 @@ import (
 	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/syntax"
 	"kvsh/cmd/internal/session"
-	"kvsh/format/field"
 	"kvsh/format/secret"
 )
 
@@ -140,7 +139,7 @@ func (j testedJob) passesReliably(test *syntax.Test) bool {
 // hasNearMiss reports whether no job has had the field of a test, and this job has a near miss of it.
 func (j testedJob) hasNearMiss(test *syntax.Test) bool {
 	isUnseen := !j.machine.Seen.Tests[test.ID].FieldSeen
-	return isUnseen && field.IsNearMiss(test.Field, advice.SimilarField(j.value, test.Field))
+	return isUnseen && advice.SimilarField(j.value, test.Field) != ""
 }
 
 func (j testedJob) comparesTimeAsText(test *syntax.Test) bool {

@@ -2,25 +2,22 @@ package advice
 
 import "testing"
 
-func TestIsTypoOf(t *testing.T) {
-	for names, want := range map[[2]string]bool{
-		{"staus", "status"}:              true,
-		{"ID", "id"}:                     true,
-		{"nmae", "name"}:                 true,
-		{"cty", "city"}:                  true,
-		{"annee", "année"}:               true,
-		{"adress1", "address1"}:          true,
-		{"Sepal.Lenght", "Sepal.Length"}: true,
-		{".status", "status"}:            false,
-		{"is-an-admin", "is_an_admin"}:   true,
-		{"ip", "id"}:                     false,
-		{"cost", "host"}:                 false,
-		{"addr2", "addr1"}:               false,
-		{"phone2", "phone"}:              false,
-		{"state", "status"}:              false,
+func TestSimilarField(t *testing.T) {
+	const value = `{"status":1,"id":2,"mailed":3,"addr1":4,"Sepal":{"Length":5}}`
+	for path, want := range map[string]string{
+		"staus":        "status",
+		"ID":           "id",
+		"Sepal.Lenght": "Sepal.Length",
+		"sepal.Width":  "Sepal.Width",
+		"status":       "",
+		".staus":       "",
+		"failed":       "",
+		"ip":           "",
+		"addr2":        "",
+		"state":        "",
 	} {
-		if got := IsTypoOf(names[0], names[1]); got != want {
-			t.Errorf("IsTypoOf(%q, %q) = %v, want %v", names[0], names[1], got, want)
+		if got := SimilarField([]byte(value), path); got != want {
+			t.Errorf("SimilarField(%q) = %q, want %q", path, got, want)
 		}
 	}
 }
