@@ -7,7 +7,7 @@ var mergeMutants = []mutant{
 	unmerged("SecondFieldSeen", " || later.SecondFieldSeen", ""),
 	unmerged("ExpressionFieldSeen", " || later.ExpressionFieldSeen", ""),
 	unmerged("WidthsDiffer", " || later.WidthsDiffer", ""),
-	unmerged("RejectedNull", " || later.RejectedNull", ""),
+	unmerged("ArraySeen", " || later.ArraySeen", ""),
 	unmerged("Filled", "+= later.Filled", "+= 0"),
 	unmerged("Numbers", "+= later.Numbers", "+= 0"),
 	unmerged("CountByDoubt", "+= later.CountByDoubt[doubt]", "+= 0"),

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/search"
@@ -270,15 +269,8 @@ func SQLDifferences(tree *syntax.Tree, observed *eval.Observations) (all []Probl
 			}
 		}
 
-		if selectsEmptyUnasked(tree, observed, test) {
-			all = append(all, Problem{
-				Text:       describeSelectedEmpty(seen),
-				Hint:       "to leave them out, add -w " + quote.Word(test.Field+"!=") + "; if you mean to select them, replace this test with " + withEmptyFields(test, seen),
-				MayBeMeant: true,
-			}.about(test))
-		}
 	}
-	return all
+	return append(all, EmptyFields(tree, observed)...)
 }
 
 // selectsEmptyUnasked reports whether a negation has selected an empty field that SQL would leave
@@ -288,36 +280,20 @@ func selectsEmptyUnasked(tree *syntax.Tree, observed *eval.Observations, test *s
 	return selectsEmpty && !testsForEmpty(tree, test.Field)
 }
 
-func describeSelectedEmpty(seen *eval.TestObservations) string {
-	return "unlike in SQL, an empty field satisfies this test, which selects " + format.HumanPlural(seen.SelectedEmpty, "value")
-}
-
-// EmptyFields returns a problem for each negation of which SQLDifferences notes that it selects
-// empty fields. It is for a command that refuses instead, so its hint is the corrected line.
+// EmptyFields returns a problem for each negation for which selectsEmptyUnasked holds.
 func EmptyFields(tree *syntax.Tree, observed *eval.Observations) (all []Problem) {
-	for i, argument := range tree.Arguments {
-		formula := &tree.Formula.Parts[i]
-
-		// corrected returns the line with all such negations of this argument replaced.
-		corrected := func(replace func(*syntax.Test, *eval.TestObservations) string) notice.Command {
-			return notice.Respell(argument, formula.Spell(func(test *syntax.Test) string {
-				if selectsEmptyUnasked(tree, observed, test) {
-					return replace(test, &observed.Tests[test.ID])
-				}
-				return test.Text
-			}))
+	for i, test := range tree.Tests {
+		if !selectsEmptyUnasked(tree, observed, test) {
+			continue
 		}
-
-		for _, test := range formula.Leaves() {
-			if !selectsEmptyUnasked(tree, observed, test) {
-				continue
-			}
-			all = append(all, Problem{
-				Text:     describeSelectedEmpty(&observed.Tests[test.ID]),
-				Hint:     "to leave out the empty fields",
-				Commands: []notice.Command{corrected(withoutEmptyFields), corrected(withEmptyFields).WithLabel(notice.Indent + "to select them too")},
-			}.about(test))
-		}
+		seen := &observed.Tests[i]
+		name, text := test.InFormula()
+		all = append(all, Problem{
+			Text: "unlike in SQL, an empty field satisfies this test, which selects " + format.HumanPlural(seen.SelectedEmpty, "value"),
+			Hint: fmt.Sprintf("to leave them out, replace this test with (%s and %s is not null); to select them, with %s",
+				text, name, withEmptyFields(test, seen)),
+			MayBeMeant: true,
+		}.about(test))
 	}
 	return all
 }
@@ -335,16 +311,9 @@ func testsForEmpty(tree *syntax.Tree, name string) bool {
 func withEmptyFields(test *syntax.Test, seen *eval.TestObservations) string {
 	name, text := test.InFormula()
 	either := fmt.Sprintf("(%s or %s is null)", text, name)
-	if seen.RejectedNull {
+	if seen.ArraySeen {
 		// "is null" would add values that the negation has rejected, such as ["a",null] for <>a.
 		return fmt.Sprintf("(%s and %s)", text, either)
 	}
 	return either
-}
-
-// withoutEmptyFields returns a formula that selects what a negation does in SQL:
-// (age<>30 and age is not null).
-func withoutEmptyFields(test *syntax.Test, _ *eval.TestObservations) string {
-	name, text := test.InFormula()
-	return fmt.Sprintf("(%s and %s is not null)", text, name)
 }
