@@ -22,25 +22,25 @@ func TestMisorders(t *testing.T) {
 func TestTextOrderAgainstDigits(t *testing.T) {
 	for _, c := range []struct {
 		value, operand string
-		want           Doubt
+		want           Caveat
 	}{
 		{"10:29", "9:00", TextOrder},
 		{"8:15", "09:00", TextOrder},
-		{"08:15 PM", "09:00", NoDoubt},
+		{"08:15 PM", "09:00", NoCaveat},
 		{"08:15 PM EST", "09:00", TextOrder},
 		{"20:15 EST", "09:00 PM", Incomparable},
 		{"closed", "09:00", TextOrder},
 		{"2a10", "2a9", TextOrder},
-		{"01HQX3ZK8A5T2N7V9C4M6P0RWE", "01J00000000000000000000000", NoDoubt},
-		{"dec05f26", "7fffffff", NoDoubt},
-		{"123e4567-e89b-12d3-a456-426614174000", "8fbd67f9-6196-99cf-e198-8ad9f06c144a", NoDoubt},
-		{"feb1a2c3", "dec05f26", NoDoubt},
+		{"01HQX3ZK8A5T2N7V9C4M6P0RWE", "01J00000000000000000000000", NoCaveat},
+		{"dec05f26", "7fffffff", NoCaveat},
+		{"123e4567-e89b-12d3-a456-426614174000", "8fbd67f9-6196-99cf-e198-8ad9f06c144a", NoCaveat},
+		{"feb1a2c3", "dec05f26", NoCaveat},
 		{"a1b2c3d", "7ffffff", TextOrder},
 		{"a1b2c3d4e", "7fffffff", TextOrder},
 		{"10.2.3.4", "9.20.3.4", TextOrder},
-		{"01HQX3ZK8A5T2N7V9C4M6P0RWE", "01HRZ3NDEK", NoDoubt},
-		{"1234567b", "7f000000", NoDoubt},
-		{"7k2m9x4q", "50000zzz", NoDoubt},
+		{"01HQX3ZK8A5T2N7V9C4M6P0RWE", "01HRZ3NDEK", NoCaveat},
+		{"1234567b", "7f000000", NoCaveat},
+		{"7k2m9x4q", "50000zzz", NoCaveat},
 		{"100000MB", "90000KiB", TextOrder},
 		{"1000000B", "90000KiB", TextOrder},
 		{"15June2026", "1March2025", TextOrder},
@@ -50,15 +50,15 @@ func TestTextOrderAgainstDigits(t *testing.T) {
 		{"10beta12", "9alpha12", TextOrder},
 		{"Feb012026", "Dec052025", TextOrder},
 		{"NA", "09:00", Incomparable},
-		{"10:29", "09:00", NoDoubt},
-		{"10:29:15", "09:00", NoDoubt},
-		{"2026-W05", "2026-W11", NoDoubt},
-		{"a10", "a9", NoDoubt},
+		{"10:29", "09:00", NoCaveat},
+		{"10:29:15", "09:00", NoCaveat},
+		{"2026-W05", "2026-W11", NoCaveat},
+		{"a10", "a9", NoCaveat},
 		{"202412011230", "2024-01", Incomparable},
-		{"1733056200000", "2024-01", NoDoubt},
+		{"1733056200000", "2024-01", NoCaveat},
 	} {
 		if _, got := NewOperand(c.operand, Bare).Compare(Value{Text, []byte(c.value)}); got != c.want {
-			t.Errorf("comparing %s with %s has doubt %d, want %d", c.value, c.operand, got, c.want)
+			t.Errorf("comparing %s with %s has caveat %d, want %d", c.value, c.operand, got, c.want)
 		}
 	}
 }

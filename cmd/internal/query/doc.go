@@ -16,11 +16,9 @@
 //	test     one comparison in --where, such as total>100; a formula joins tests with "and" and "or"
 //	term     one operand of a test, such as 100
 //	reading  something else that the user may have meant by a term, such as a list by open|paid
-//	doubt    a field.Doubt: why one comparison may not be what the user meant, as for "$90">5
-//	problem  an advice.Problem: a message about a test, derived from its doubts and its readings
-//
-// Package notice and CheckDoubts use "doubt" for something else: a notice that fails the command. A
-// problem becomes such a notice unless it MayBeMeant.
+//	caveat   a field.Caveat: why one comparison may not be what the user meant, as for "$90">5
+//	problem  an advice.Problem: a message about a test, derived from its caveats and its readings
+//	doubt    a notice that fails the command (notice.Doubt); many problems become one
 //
 // # From a condition to a failure or a note
 //
@@ -34,7 +32,7 @@
 //  2. The scan calls Machine.Selects in eval/machine.go for each entry. That file and
 //     eval/outcome.go alone decide what is selected. They leave the comparison of one value with
 //     one operand to field.Operand.
-//  3. On the way, eval/observer.go and eval/doubts.go record what may surprise the user, such as
+//  3. On the way, eval/observer.go records what may surprise the user, such as
 //     the name "ada", which fails only because of its case. The records are the Observations in
 //     eval/observations.go.
 //  4. A large scan gives each worker a machine, and merges their observations in the order of the

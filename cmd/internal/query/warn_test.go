@@ -64,7 +64,7 @@ var warningExamples = []warningExample{
 	{where: "a!=Open", usual: `{"a":"paid"}`, odd: `{"a":"open"}`, text: "differs only in letter case"},
 	{where: "a!=open", usual: `{"a":"paid"}`, odd: `1042`, text: "whose value is no record"},
 
-	// Doubts about values.
+	// Caveats of comparisons.
 	{where: "a>1", usual: `{"a":2}`, odd: `{"a":"N/A"}`, text: "cannot be compared with a number"},
 	{where: "a>2026-01", usual: `{"a":"never"}`, odd: `{"a":"Monday, March 2, 2026"}`, text: "failure: a>2026-01"},
 	{where: "a>1", usual: `{"a":2}`, odd: `{"a":NaN}`, text: "does not parse"},

@@ -14,51 +14,51 @@ import (
 	"kvsh/format/field"
 )
 
-// A field.Doubt is a reason why one comparison may not be what the user meant, such as "NA" against
-// a number. During a scan, package eval counts the values with each doubt in a field.Tally, which
+// A field.Caveat is a reason why one comparison may not be what the user meant, such as "NA" against
+// a number. During a scan, package eval counts the values with each caveat in a field.Tally, which
 // also keeps one of them as an example. This file turns the tallies of a test into problems, by
-// answering three questions about each doubt:
+// answering three questions about each caveat:
 //
 //	stillStands    Is it worth a message, now that all values are known?
 //	provesMistake  Is it so suspicious that the command fails?
-//	describeDoubt  What does the message say?
+//	describeCaveat  What does the message say?
 //
 // A test is one comparison of --where, such as total>5, and its terms are its operands.
 
-// doubtProblems returns a problem for each doubt of a test that still stands.
-func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations, source Source) (all []Problem) {
-	for doubt := range field.DoubtCount {
-		if seen.Doubtful[doubt].N == 0 || !stillStands(test, seen, doubt) {
+// caveatProblems returns a problem for each caveat of a test that still stands.
+func caveatProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations, source Source) (all []Problem) {
+	for caveat := range field.CaveatCount {
+		if seen.WithCaveat[caveat].N == 0 || !stillStands(test, seen, caveat) {
 			continue
 		}
-		p := describeDoubt(tree, test, seen, doubt, source)
-		p.IsUnsafe = seen.RiskySelected[doubt].N > 0
-		p.MayBeMeant = !provesMistake(test, seen, doubt)
-		if doubt == field.Keyword && isOrdinaryNone(test) {
+		p := describeCaveat(tree, test, seen, caveat, source)
+		p.IsUnsafe = seen.RiskySelected[caveat].N > 0
+		p.MayBeMeant = !provesMistake(test, seen, caveat)
+		if caveat == field.Keyword && isOrdinaryNone(test) {
 			p.MayBeMeant, p.IsSuspicious = true, true
 		}
-		p.IsAboutData = doubt == field.Incomparable
+		p.IsAboutData = caveat == field.Incomparable
 		all = append(all, p.about(test))
 	}
 	return all
 }
 
-// stillStands reports whether a doubt still stands, now that all values are known.
-func stillStands(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
+// stillStands reports whether a caveat still stands, now that all values are known.
+func stillStands(test *syntax.Test, seen *eval.TestObservations, caveat field.Caveat) bool {
 	someTermMatched := slices.ContainsFunc(test.Terms, func(term *syntax.Term) bool { return seen.Terms[term.ID].Matched })
-	affectsMostValues := 2*seen.CountByDoubt[doubt] > seen.Filled
+	affectsMostValues := 2*seen.CountByCaveat[caveat] > seen.Filled
 
 	// A word is compared with now as text. That is right if the field holds nothing but words.
-	if ordersByWord(test, "now") && (doubt == field.AsText || doubt == field.Incomparable) {
-		hasTimes := seen.CountByDoubt[field.AsText]+seen.CountByDoubt[field.Incomparable] < seen.Filled
-		return hasTimes || seen.Doubtful[field.Incomparable].MayHoldNumbers()
+	if ordersByWord(test, "now") && (caveat == field.AsText || caveat == field.Incomparable) {
+		hasTimes := seen.CountByCaveat[field.AsText]+seen.CountByCaveat[field.Incomparable] < seen.Filled
+		return hasTimes || seen.WithCaveat[field.Incomparable].MayHoldNumbers()
 	}
 
-	switch doubt {
+	switch caveat {
 	case field.Incomparable:
 		// code=200 may be meant for "200 OK" too, but hardly if some value is 200 itself.
 		equatesNumber := !test.Orders() && test.Terms[0].Operand.Class() == field.NumberClass
-		isHarmless := seen.RiskySelected[doubt].N == 0 && !provesMistake(test, seen, doubt)
+		isHarmless := seen.RiskySelected[caveat].N == 0 && !provesMistake(test, seen, caveat)
 		return !equatesNumber || !someTermMatched || !isHarmless
 	case field.Keyword:
 		// x=NULL is right if some value is the text NULL.
@@ -78,28 +78,28 @@ func stillStands(test *syntax.Test, seen *eval.TestObservations, doubt field.Dou
 	return true
 }
 
-// provesMistake reports whether a doubt points to a mistake, as opposed to something that a correct
+// provesMistake reports whether a caveat points to a mistake, as opposed to something that a correct
 // query meets in ordinary data. Only then does the command fail.
-func provesMistake(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
-	doubtful := seen.Doubtful[doubt]
-	switch doubt {
+func provesMistake(test *syntax.Test, seen *eval.TestObservations, caveat field.Caveat) bool {
+	tally := seen.WithCaveat[caveat]
+	switch caveat {
 	case field.Incomparable:
 		// total>5 may well meet NA, and zip=12345 a foreign postal code. But total>5 misses "$90",
 		// and so does total=90.
-		missesNumbers := test.Orders() && doubtful.IsFigure
-		return missesNumbers || seen.MissedMatches.N > 0 || doubtful.IsUnreadable
+		missesNumbers := test.Orders() && tally.IsFigure
+		return missesNumbers || seen.MissedMatches.N > 0 || tally.IsUnreadable
 	case field.AsText:
 		// age=NA is right even before any age is missing, but age>NA does not order numbers.
 		return test.Orders()
 	case field.TextOrder:
 		// price>$20 gives the right answer as long as every price has two digits.
-		return seen.WidthsDiffer || IsUnsortableTime(doubtful)
+		return seen.WidthsDiffer || IsUnsortableTime(tally)
 	case field.Spelling, field.QuotedGlob:
 		// An operand is probably right if the data also has it as it is written.
 		isUnmatched := func(term *syntax.Term) bool { return !seen.Terms[term.ID].Matched }
 		return slices.ContainsFunc(test.Terms, isUnmatched)
 	case field.LetterCase, field.OtherElement:
-		// The test behaves as documented, so a correct query can have these doubts.
+		// The test behaves as documented, so a correct query can have these caveats.
 		return false
 	}
 	return true
@@ -120,11 +120,11 @@ func namesTime(name string) bool {
 		slices.ContainsFunc([]string{"time", "date", "created", "modified", "expir", "epoch"}, mentions)
 }
 
-// describeDoubt returns the text and the hint for the values that have a doubt.
-func describeDoubt(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt, source Source) (p Problem) {
-	t := seen.Doubtful[doubt]
+// describeCaveat returns the text and the hint for the values that have a caveat.
+func describeCaveat(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations, caveat field.Caveat, source Source) (p Problem) {
+	t := seen.WithCaveat[caveat]
 	values, example := format.HumanPlural(t.N, "value"), Example(t)
-	switch doubt {
+	switch caveat {
 	case field.Spelling:
 		p.Text = "the same number is spelled differently in " + values + example
 		p.Hint = "a code like 03 equals only itself; double quotes compare the exact text, and >= with <= the number"
@@ -195,7 +195,7 @@ const UnreadableHint = "the value looks like a JSON object but does not parse, p
 // describeIncomparable returns the text and the hint for values that could not be compared with the
 // operand of a test, as "NA" cannot with a number.
 func describeIncomparable(test *syntax.Test, seen *eval.TestObservations, source Source) Problem {
-	t := seen.Doubtful[field.Incomparable]
+	t := seen.WithCaveat[field.Incomparable]
 	missesMatches := seen.MissedMatches.N > 0 && !t.IsUnreadable
 	if missesMatches {
 		t = seen.MissedMatches
@@ -218,7 +218,7 @@ func describeIncomparable(test *syntax.Test, seen *eval.TestObservations, source
 		p.Hint = "write a number like 1200.5, or a time like 2026-11-03 or -7d; another -w can leave these values out"
 	}
 
-	incomparable := seen.CountByDoubt[field.Incomparable]
+	incomparable := seen.CountByCaveat[field.Incomparable]
 	missesFigures := missesMatches || (t.IsFigure && test.Orders() && class != field.TextClass)
 	exampleClass := classOf(t.Text)
 	isOperandAtFault := exampleClass != field.TextClass && 2*incomparable > seen.Filled
@@ -239,7 +239,7 @@ func describeIncomparable(test *syntax.Test, seen *eval.TestObservations, source
 // of items.sku is true if any element satisfies it. So different elements may satisfy two tests,
 // and "sum items.price -w items.sku=tea" also adds the elements that are not tea.
 func describeElements(tree *syntax.Tree, test *syntax.Test, t field.Tally) Problem {
-	// Package eval records this doubt under the first test of an array. That test may lead through
+	// Package eval records this caveat under the first test of an array. That test may lead through
 	// several nested arrays, of which the innermost comes last.
 	arrays := slices.DeleteFunc(tree.SharedArrays(), func(a *syntax.SharedArray) bool { return a.Tests[0] != test })
 	innermost := arrays[len(arrays)-1]

@@ -40,10 +40,10 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 		}
 	}
 
-	switch o.Doubt {
+	switch o.Caveat {
 	case field.TextOrder:
 		// The value has a form that kvsh does not order, such as 01/31/26. Amounts and versions
-		// have this doubt too, but are not times.
+		// have this caveat too, but are not times.
 		return eval.LooksLikeDate(o.Value.Text())
 	case field.AsText:
 		if ordersByWord(test, "now") {
@@ -65,7 +65,7 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 // true.
 func SkippedJob(test *syntax.Test, o eval.Outcome, key string) Problem {
 	hint := "compare with a time like 2026-11-03, -7d or now(); if text is meant, put it in double quotes"
-	if o.Doubt == field.TextOrder {
+	if o.Caveat == field.TextOrder {
 		var skipped field.Tally
 		skipped.Add(key, o.Value)
 		hint = cmp.Or(ConversionHint(skipped, Database), hint)
@@ -76,5 +76,5 @@ func SkippedJob(test *syntax.Test, o eval.Outcome, key string) Problem {
 // HasMisreadTime reports whether a test has compared a time operand with a value that looks like a
 // date or a number but cannot be read as a time.
 func HasMisreadTime(test *syntax.Test, seen *eval.TestObservations) bool {
-	return seen.Doubtful[field.Incomparable].IsFigure && test.OrdersTimes()
+	return seen.WithCaveat[field.Incomparable].IsFigure && test.OrdersTimes()
 }

@@ -54,7 +54,7 @@ func TestLawIndexedListTestsLikeEveryItem(t *testing.T) {
 				worker.compare(t.Context(), list, &v, &got)
 				merged.Merge(&worker.Seen)
 				each.compare(t.Context(), &unindexed, &v, &want)
-				if want.Doubt == field.NoDoubt { // only a doubt can be risky
+				if want.Caveat == field.NoCaveat { // only a caveat can be risky
 					want.isRisky = got.isRisky
 				}
 				if !reflect.DeepEqual(got, want) {

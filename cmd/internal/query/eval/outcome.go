@@ -9,31 +9,31 @@ import (
 )
 
 // An Outcome is the result of a test, such as total>100, for one entry. Beside true or false, it
-// may have a doubt: a reason why the result may not be what the user meant (see field.Doubt).
+// may have a caveat: a reason why the result may not be what the user meant (see field.Caveat).
 //
 // A test compares each element of its field with each of its terms, or operands. The outcome is
 // taken from the comparison that ranks highest:
 //
-//  1. any match without a doubt
-//  2. the first match with a doubt
-//  3. the first mismatch with a doubt other than AsText
-//  4. the last mismatch with the doubt AsText
+//  1. any match without a caveat
+//  2. the first match with a caveat
+//  3. the first mismatch with a caveat other than AsText
+//  4. the last mismatch with the caveat AsText
 //
 // Outcomes are updated in place, because a scan computes one for every test and key.
 type Outcome struct {
 	// IsTrue alone decides whether the entry is selected.
 	IsTrue bool
 
-	// Doubt says why IsTrue may not be what the user meant. Unless it is NoDoubt, Value is the
-	// element that the doubt is about.
-	Doubt field.Doubt
-	Value field.Value
+	// Caveat says why IsTrue may not be what the user meant. Unless it is NoCaveat, Value is the
+	// element that the caveat is about.
+	Caveat field.Caveat
+	Value  field.Value
 
 	// IsAccident means that a negation is true only because of letter case, or because the value is
 	// no record. It is set only if the entry is selected.
 	IsAccident bool
 
-	// isRisky means that acting on the outcome may be a mistake. It is false if the only doubts are
+	// isRisky means that acting on the outcome may be a mistake. It is false if the only caveats are
 	// about values that clearly differ from the operand, as "timeout" does from 200.
 	isRisky bool
 
@@ -42,43 +42,43 @@ type Outcome struct {
 	missesMatch bool
 }
 
-// isCertain reports whether the outcome has no doubt. EmptyField does not count as one, because it
+// isCertain reports whether the outcome has no caveat. EmptyField does not count as one, because it
 // only marks a documented difference from SQL.
-func (o *Outcome) isCertain() bool { return o.Doubt == field.NoDoubt || o.Doubt == field.EmptyField }
+func (o *Outcome) isCertain() bool { return o.Caveat == field.NoCaveat || o.Caveat == field.EmptyField }
 
-// reset makes o a mismatch without a doubt.
+// reset makes o a mismatch without a caveat.
 func (o *Outcome) reset() {
 	o.IsTrue = false
-	o.Doubt = field.NoDoubt
+	o.Caveat = field.NoCaveat
 	o.IsAccident = false
 	o.isRisky = false
 	o.missesMatch = false
 }
 
-// addCertainMatch merges a match without a doubt into o.
+// addCertainMatch merges a match without a caveat into o.
 func (o *Outcome) addCertainMatch() {
 	o.IsTrue = true
-	o.Doubt = field.NoDoubt
+	o.Caveat = field.NoCaveat
 }
 
-// addDoubtful merges a comparison that has a doubt into o, by the ranking above. passes says
+// addWithCaveat merges a comparison that has a caveat into o, by the ranking above. passes says
 // whether v has matched the term.
-func (o *Outcome) addDoubtful(term *syntax.Term, v field.Value, passes bool, doubt field.Doubt) {
+func (o *Outcome) addWithCaveat(term *syntax.Term, v field.Value, passes bool, caveat field.Caveat) {
 	if !o.isRisky {
-		o.isRisky = !clearlyDiffers(term, v, doubt)
+		o.isRisky = !clearlyDiffers(term, v, caveat)
 	}
 	if o.IsTrue {
 		return
 	}
 
-	isReplaceable := o.Doubt == field.NoDoubt || o.Doubt == field.AsText
+	isReplaceable := o.Caveat == field.NoCaveat || o.Caveat == field.AsText
 	if passes || isReplaceable {
 		o.IsTrue = passes
-		o.setDoubt(doubt, v)
+		o.setCaveat(caveat, v)
 	}
 }
 
-// addIncomparable follows addDoubtful if a test of equality could not compare v with a term.
+// addIncomparable follows addWithCaveat if a test of equality could not compare v with a term.
 func (o *Outcome) addIncomparable(term *syntax.Term, v field.Value) {
 	// Few outcomes are risky, so testing that first keeps a scan fast.
 	if !o.isRisky || o.IsTrue || o.missesMatch {
@@ -92,7 +92,7 @@ func (o *Outcome) addIncomparable(term *syntax.Term, v field.Value) {
 	}
 	if isSpelledAs(term.Operand, v) || (term.Operand.MayBeTime() && isDateInOtherFormat(v.Text())) {
 		o.missesMatch = true
-		o.setDoubt(field.Incomparable, v)
+		o.setCaveat(field.Incomparable, v)
 	}
 }
 
@@ -111,38 +111,38 @@ func isSpelledAs(operand *field.Operand, v field.Value) bool {
 
 // clearlyDiffers reports whether v is incomparable with a single operand, and cannot be another
 // spelling of it.
-func clearlyDiffers(term *syntax.Term, v field.Value, doubt field.Doubt) bool {
+func clearlyDiffers(term *syntax.Term, v field.Value, caveat field.Caveat) bool {
 	isRange := term.UpperBound != nil
-	return doubt == field.Incomparable && !isRange && !term.Operand.MayBeSpelledAs(v)
+	return caveat == field.Incomparable && !isRange && !term.Operand.MayBeSpelledAs(v)
 }
 
-// setDoubt replaces the doubt of o with a doubt about v.
-func (o *Outcome) setDoubt(doubt field.Doubt, v field.Value) {
-	o.Doubt = doubt
+// setCaveat replaces the caveat of o with a caveat about v.
+func (o *Outcome) setCaveat(caveat field.Caveat, v field.Value) {
+	o.Caveat = caveat
 	o.Value = v
 }
 
-// setRiskyDoubt is like setDoubt, and marks the outcome as risky.
-func (o *Outcome) setRiskyDoubt(doubt field.Doubt, v field.Value) {
-	o.setDoubt(doubt, v)
+// setRiskyCaveat is like setCaveat, and marks the outcome as risky.
+func (o *Outcome) setRiskyCaveat(caveat field.Caveat, v field.Value) {
+	o.setCaveat(caveat, v)
 	o.isRisky = true
 }
 
-// setSQLDoubt sets a doubt if SQL would have another outcome for v: an empty field fails a negation
+// setSQLCaveat sets a caveat if SQL would have another outcome for v: an empty field fails a negation
 // there, and true and false are 1 and 0. The negation of the test is already applied to o.
-func (o *Outcome) setSQLDoubt(test *syntax.Test, v field.Value) {
+func (o *Outcome) setSQLCaveat(test *syntax.Test, v field.Value) {
 	matchesSomeTerm := o.IsTrue != test.IsNegated
 	if matchesSomeTerm {
 		return
 	}
 
 	switch {
-	case o.Doubt == field.NoDoubt && v.Empty():
-		o.setDoubt(field.EmptyField, v)
-	case o.Doubt != field.NoDoubt && test.BoolNumbers != nil:
+	case o.Caveat == field.NoCaveat && v.Empty():
+		o.setCaveat(field.EmptyField, v)
+	case o.Caveat != field.NoCaveat && test.BoolNumbers != nil:
 		for leaf := range v.Leaves() {
 			if bit, ok := leaf.Bit(); ok && slices.Contains(test.BoolNumbers, bit) {
-				o.setRiskyDoubt(field.BoolAsNumber, leaf)
+				o.setRiskyCaveat(field.BoolAsNumber, leaf)
 				return
 			}
 		}

@@ -11,7 +11,7 @@ import (
 //
 // A test is true if any element of an array satisfies it. So "items.sku=tea and items.price>5"
 // selects an order with cheap tea and an expensive pot, which the user may not expect. Package eval
-// uses the shared arrays to detect such cases for a warning.
+// uses the shared arrays to detect such cases for a note.
 type SharedArray struct {
 	Path     string
 	Tests    []*Test       // the tests of fields below Path

@@ -27,15 +27,15 @@ func (test *Test) setLike(operand string, ignoresCase bool) error {
 		term.Glob = likeGlob(pattern, false)
 	}
 
-	// For a warning, record the pattern that the user may have meant: with % in place of *, and
-	// without curly quotes around it.
+	// Record the pattern that the user may have meant: with % in place of *, and without curly
+	// quotes around it. The command fails if only that pattern matches.
 	if meant := strings.ReplaceAll(strings.Trim(pattern, curlyQuotes), "*", "%"); meant != pattern && !strings.Contains(pattern, `\`) {
 		term.AsPattern = &Term{Text: meant, Glob: likeGlob(meant, ignoresCase)}
 	}
 
 	test.Operator, test.Terms = "like", []*Term{term}
 
-	// Also for a warning: in "name like nickname", the pattern may be meant as another field.
+	// In "name like nickname", the pattern may be meant as another field.
 	if quoting == field.Bare && pattern != test.Field && !strings.Contains(pattern, "%") {
 		test.OperandField = pattern
 	}

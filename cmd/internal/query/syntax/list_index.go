@@ -13,15 +13,16 @@ const minIndexedTerms = 8
 // A ListIndex saves comparing each value with every term (operand) of a long list, as in "id in
 // 1,2,...,999". It finds the few terms that matter for a value, by their positions in Test.Terms.
 //
-// A term matters if it may match the value, or if the comparison may lead to a warning. So the
-// index also covers the other readings of each term, such as a|b read as a list (see readings.go).
+// A term matters if it may match the value, or if the comparison may lead to a note or a failure.
+// So the index also covers the other readings of each term, such as a|b read as a list (see
+// readings.go).
 type ListIndex struct {
 	operands *field.OperandIndex // the terms that are not globs
 	globs    glob.Index          // the globs of the terms and of their readings
 
 	// readings has the other readings that are not globs. They need an index of their own, because
 	// an OperandIndex returns one representative for all operands that would cause the same
-	// field.Doubt. A reading causes no doubts, so it must not become the representative of real
+	// field.Caveat. A reading causes no caveats, so it must not become the representative of real
 	// operands.
 	readings *field.OperandIndex
 }
@@ -70,7 +71,7 @@ func (s *Shortlist) Of(test *Test, v field.Value) []*Term {
 	s.positions = test.Index.readings.AppendCandidates(s.positions, v)
 	s.positions = test.Index.globs.AppendCandidates(s.positions, v.Text())
 
-	// Restore the order of the list, which decides which doubt is reported.
+	// Restore the order of the list, which decides which caveat is reported.
 	slices.Sort(s.positions)
 	s.terms = s.terms[:0]
 	for _, position := range slices.Compact(s.positions) {

@@ -215,8 +215,8 @@ func newOperand(text string, quoting field.Quoting, now time.Time) *field.Operan
 }
 
 // setGlobs makes an operand of = a glob if it has a wildcard or a backslash, and is not in double
-// quotes. It also sets QuotedGlob and BracketGlob, which serve warnings. It fails if the glob is
-// malformed.
+// quotes. It also sets QuotedGlob and BracketGlob, the other readings of a glob. It fails if the
+// glob is malformed.
 func (term *Term) setGlobs() error {
 	if term.Quoting == field.DoubleQuoted {
 		if strings.ContainsAny(term.Text, "*?") {

@@ -9,8 +9,8 @@ import (
 
 // The operand of a standalone test may contain spaces and keywords, so "role=admin and not
 // lower(name)" is valid: it compares role with one long text. This file recognizes operands that
-// were probably meant as SQL, so that package advice can warn of them. It never changes which keys
-// are selected.
+// were probably meant as SQL, so that package advice can fail the command. It never changes which
+// keys are selected.
 
 // LooksLikeFormula reports whether the user probably meant a term as more than a text.
 // hasSecondField says that some value has the test's SecondField. So "Love and Death in Venice" is
