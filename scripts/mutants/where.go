@@ -29,8 +29,8 @@ var mergeMutants = []mutant{
 // refusalMutants weaken the checks that stop a command from selecting other keys than were meant.
 var refusalMutants = []mutant{
 	{
-		name: "where: objects are not empty values", promise: "del deletes only what was meant", file: "cmd/internal/query/eval/whole.go",
-		old: `seen.SelectedAsEmpty && !seen.MemberSeen`, new: `false`,
+		name: "where: objects are not empty values", promise: "del deletes only what was meant", file: "cmd/internal/query/advice/problems.go",
+		old: `whole.SelectedAsEmpty && !whole.MemberSeen`, new: `false`,
 		tests: "^TestObjectsAreNotEmptyValues$",
 	},
 	{
@@ -69,8 +69,8 @@ var refusalMutants = []mutant{
 		tests: "^TestArrayEqualsItsText$",
 	},
 	{
-		name: "where: del refuses an accident", promise: "del deletes only what was meant", file: "cmd/internal/query/warn.go",
-		old: `if len(unmeant) > 0 {`, new: `if false {`,
+		name: "where: del refuses an accident", promise: "del deletes only what was meant", file: "cmd/internal/query/advice/problems.go",
+		old: `slices.Concat(j.accidents(), j.Surprises())`, new: `j.Surprises()`,
 		tests: "^TestScripts$/^where_accidents$",
 	},
 	{
@@ -79,8 +79,8 @@ var refusalMutants = []mutant{
 		tests: "^TestScripts$/^where_accidents$",
 	},
 	{
-		name: "where: work skips an accident", promise: "del deletes only what was meant", file: "cmd/internal/query/monitor.go",
-		old: `!w.isForWorker ||`, new: `true ||`,
+		name: "where: work skips an accident", promise: "del deletes only what was meant", file: "cmd/internal/query/advice/negations.go",
+		old: `j.IsForWorker && j.Machine`, new: `false && j.Machine`,
 		tests: "^TestScripts$/^where_accidents$",
 	},
 	{
@@ -89,8 +89,8 @@ var refusalMutants = []mutant{
 		tests: "^TestScripts$/^where_accidents$",
 	},
 	{
-		name: "where: a near miss fails", promise: "a query is right, or fails", file: "cmd/internal/query/unseen_fields.go",
-		old: `case check.similarField != "":`, new: `case false:`,
+		name: "where: a near miss fails", promise: "a query is right, or fails", file: "cmd/internal/query/advice/field_names.go",
+		old: `if isNearMiss {`, new: `if false {`,
 		tests: "^TestScripts$/^wrong_answers$",
 	},
 	{
@@ -120,12 +120,12 @@ var refusalMutants = []mutant{
 	},
 	{
 		name: "where: a test that is true without its field is refused", promise: "del deletes only what was meant", file: "cmd/internal/query/advice/field_names.go",
-		old: `observed.Tests[test.ID].HasPassed`, new: `false`,
+		old: `j.seen(test).HasPassed`, new: `false`,
 		tests: "^TestScripts$/^where_unseen$",
 	},
 	{
-		name: "where: id is not the imported key", promise: "a query is right, or fails", file: "cmd/internal/query/unseen_fields.go",
-		old: `test == nil ||`, new: `true ||`,
+		name: "where: id is not the imported key", promise: "a query is right, or fails", file: "cmd/internal/query/advice/field_names.go",
+		old: `p.Test != nil &&`, new: `false &&`,
 		tests: "^TestScripts$/^where_unseen$",
 	},
 	{

@@ -6,7 +6,7 @@
 //
 //	syntax   parses --where into a tree
 //	eval     tests entries against that tree, and records observations
-//	advice   turns the tree and the observations into problems
+//	advice   judges the tree by the observations: the command passes or fails, and why
 //	glob     matches wildcard patterns
 //	search   runs regular expressions, with a prefilter
 //	keytree  groups keys into namespaces, for the tree command
@@ -37,17 +37,17 @@
 //     eval/observations.go.
 //  4. A large scan gives each worker a machine, and merges their observations in the order of the
 //     keys (parallel.go). The result is the same as on one core.
-//  5. Problems in advice/problems.go turns the tree and the observations into a list. Here,
-//     advice/doubts.go adds "like is case-sensitive".
-//  6. warn.go fails the command if a problem is a likely mistake, or if it is unsafe and the command
-//     is del, edit or work. It prints the other problems as notes after the answer. Before it reports
-//     a field that no value has, unseen_fields.go searches the database for a similar name.
+//  5. The Judge in advice/problems.go turns the tree and the observations into problems, each with a
+//     verdict. Here, advice/doubts.go adds the note "like is case-sensitive". For a field that no
+//     value has, advice/field_names.go asks field_search.go to look for a similar name.
+//  6. warn.go carries out the verdicts. It fails the command, or prints the notes after the answer.
 //
 // # How to add a check
 //
 // For an operand that no value equals, add a case to misreading in advice/operands.go. For anything
-// else, write a function that returns a Problem, and call it from Problems. Set MayBeMeant if a
-// correct job can have the problem on some day, and IsUnsafe if del, edit and work must refuse even so.
+// else, write a function that returns a Problem, and call it from Judge.Problems. Give it the verdict
+// Note if a correct job can have the problem on some day, and set isUnsafe if del, edit and work must
+// refuse even so.
 //
 // If the check needs a new fact about the values, add a field to eval.TestObservations, set it in
 // observeField, and merge it beside the other fields. A test fails until it is merged. Finally, add

@@ -15,49 +15,73 @@ import (
 )
 
 // A scan may miss a field that exists, because --limit or the pager has ended it early, or --where
-// has rejected the values with the field. So before kvsh blames the name of a field, it looks
-// for that field in the database. The functions in this file read the range of keys of a Selector,
-// and ignore its --where and --limit.
+// has rejected the values with the field. So before kvsh blames the name of a field, it looks at the
+// stored values again. This file does those reads for package advice.
 
-// A presence says whether any value has a field.
-type presence uint8
+// storedValues reads the range of keys of a Selector, and ignores its --where and --limit. It is an
+// advice.Range. A read that fails also fails the command; see viewRange.
+type storedValues struct {
+	sel *Selector
+	ctx context.Context
+	s   *session.Session
+}
 
-const (
-	absent presence = iota
-	present
-	undecided // The search has used up its budget.
-)
+func (sel *Selector) stored(ctx context.Context, s *session.Session) storedValues {
+	return storedValues{sel: sel, ctx: ctx, s: s}
+}
 
 // maxSearchedValues keeps a typo in "list -n 5" from reading all of a large database.
 const maxSearchedValues = 100_000
 
-// A searchBudget limits the number and the total size of the values that a search reads.
-type searchBudget struct{ values, bytes int }
-
-// searchField looks for a value in the range that has a field, even an empty one.
-func (sel *Selector) searchField(ctx context.Context, s *session.Session, name string) presence {
-	return sel.searchFirstValues(ctx, s, name, searchBudget{values: maxSearchedValues, bytes: math.MaxInt})
+// HasField reports whether one of the first maxSearchedValues values has a field, even an empty one.
+func (v storedValues) HasField(name string) bool {
+	return v.hasFieldWithin(name, maxSearchedValues, math.MaxInt)
 }
 
-// searchFirstValues is like searchField, with a budget of the caller's choice.
-func (sel *Selector) searchFirstValues(ctx context.Context, s *session.Session, name string, left searchBudget) presence {
-	set := field.NewSet(name)
-	for e := range sel.firstEntries(ctx, s, left.values) {
+// DatabaseHasField is like HasField, but is not confined to the range.
+func (v storedValues) DatabaseHasField(name string) bool {
+	allKeys := Selector{At: v.sel.At}
+	return allKeys.stored(v.ctx, v.s).HasField(name)
+}
+
+// hasFieldBeyondScan reports whether --limit or the pager has ended the scan before the first value
+// with a field. A script may poll a large database, so it searches less, and not at all if -q would
+// hide the note.
+func (v storedValues) hasFieldBeyondScan(name string) bool {
+	const maxScriptBytes, maxDownloadedValues = 4 << 20, 1000
+	switch {
+	case v.s.PagerLeft:
+		return v.HasField(name)
+	case v.sel.Limit == 0:
+		return false
+	case v.s.IsTyped():
+		return v.HasField(name)
+	case v.s.Settings.Quiet:
+		return false
+	case dbpath.IsURL(v.s.Path()):
+		return v.hasFieldWithin(name, maxDownloadedValues, maxScriptBytes)
+	}
+	return v.hasFieldWithin(name, maxSearchedValues, maxScriptBytes)
+}
+
+// hasFieldWithin is like HasField, but gives up after a number of values or of their bytes.
+func (v storedValues) hasFieldWithin(name string, maxValues, maxBytes int) bool {
+	set, size := field.NewSet(name), 0
+	for e := range v.sel.firstEntries(v.ctx, v.s, maxValues) {
 		if set.Find(e.Key, e.Value)[0].Kind != field.Missing {
-			return present
+			return true
 		}
-		left.values--
-		left.bytes -= len(e.Value)
-		if left.values == 0 || left.bytes <= 0 {
-			return undecided
+		size += len(e.Value)
+		if size >= maxBytes {
+			break
 		}
 	}
-	return absent
+	return false
 }
 
-// findKeyOfOperand returns the first key in the range that is an operand of a test, or that ends in a
+// KeyOfOperand returns the first key in the range that is an operand of a test, or that ends in a
 // separator and an operand. It returns "" if there is none.
-func (sel *Selector) findKeyOfOperand(ctx context.Context, s *session.Session, test *syntax.Test) (found string) {
+func (v storedValues) KeyOfOperand(test *syntax.Test) (found string) {
 	isOperand := map[string]bool{}
 	for _, term := range test.Terms {
 		isOperand[term.Text] = true
@@ -72,7 +96,7 @@ func (sel *Selector) findKeyOfOperand(ctx context.Context, s *session.Session, t
 		return false
 	}
 
-	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) error {
+	v.sel.viewRange(v.ctx, v.s, func(tx engine.Tx, r engine.Range) error {
 		r.Limit, r.KeysOnly = 0, true
 		for e, err := range tx.Scan(r) {
 			if err != nil {
@@ -88,34 +112,34 @@ func (sel *Selector) findKeyOfOperand(ctx context.Context, s *session.Session, t
 	return found
 }
 
-// sampleFields returns the paths, down to a depth, of the fields that are typical for the range. It
+// SampleFields returns the paths, down to a depth, of the fields that are typical for the range. It
 // takes them from the first values, and from the first value of each later kind of key.
-func (sel *Selector) sampleFields(ctx context.Context, s *session.Session, depth int) (paths []string) {
+func (v storedValues) SampleFields(depth int) (paths []string) {
 	add := func(e engine.Entry) {
 		paths = advice.AppendPaths(paths, field.Parse(e.Value), "", depth)
 	}
 
 	n := 0
-	for e := range sel.firstEntries(ctx, s, sampleSize) {
+	for e := range v.sel.firstEntries(v.ctx, v.s, sampleSize) {
 		add(e)
 		n++
 	}
 	if n == sampleSize {
-		sel.sampleKinds(ctx, s, add)
+		v.sampleKinds(add)
 	}
 	return Unique(paths)
 }
 
 // sampleKinds calls add with the first and the last entry of the range, and with the first entry of
 // each kind of key between them. Each of these entries costs one lookup.
-func (sel *Selector) sampleKinds(ctx context.Context, s *session.Session, add func(engine.Entry)) {
+func (v storedValues) sampleKinds(add func(engine.Entry)) {
 	maxLookups := 200
-	if dbpath.IsURL(s.Path()) {
+	if dbpath.IsURL(v.s.Path()) {
 		// Each lookup is a round trip.
 		maxLookups = maxKinds
 	}
 
-	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) error {
+	v.sel.viewRange(v.ctx, v.s, func(tx engine.Tx, r engine.Range) error {
 		r.Limit = 1
 		var failure error
 		lookUp := func() (key string) {

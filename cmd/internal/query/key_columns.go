@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/message/quote"
-	"kvsh/cmd/internal/query/advice"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format/field"
@@ -87,13 +85,12 @@ func NoteKeyColumn(ctx context.Context, s *session.Session, column, prefix strin
 	return &engine.Write{Family: keyColumnsFamily, Key: notesOn(s, column).Prefix + rand.Text(), Value: note}
 }
 
-// doubtKeyColumn fails the command if an import has made the keys in its range from the unseen field
-// name. It reports whether it has raised the doubt.
-func (sel *Selector) doubtKeyColumn(ctx context.Context, s *session.Session, name string) (isKeyColumn bool) {
-	sel.viewRange(ctx, s, func(tx engine.Tx, r engine.Range) error {
+// IsKeyColumn reports whether an import has made keys in the range from the unseen field name.
+func (v storedValues) IsKeyColumn(name string) (isKeyColumn bool) {
+	v.sel.viewRange(v.ctx, v.s, func(tx engine.Tx, r engine.Range) error {
 		from := r.From
 		r.Limit, r.KeysOnly, r.Reverse = sampleSize, false, false
-		for _, note := range keyColumnNotes(s, tx, name) {
+		for _, note := range keyColumnNotes(v.s, tx, name) {
 			r.From = max(from, string(note.Prefix))
 			for e, err := range tx.Scan(r) {
 				if err != nil {
@@ -104,12 +101,7 @@ func (sel *Selector) doubtKeyColumn(ctx context.Context, s *session.Session, nam
 		}
 		return nil
 	})
-	if !isKeyColumn || (sel.Limit != 0 && sel.searchField(ctx, s, name) == present) {
-		return false
-	}
-	raise(s, advice.Problem{
-		Text: advice.UnseenName(name).Text + ", because import --key has made it the key",
-		Hint: "call it " + quote.Word(field.Key) + "; " + advice.RareFieldHint(name),
-	})
-	return true
+
+	// A value beyond --limit may have the field after all.
+	return isKeyColumn && (v.sel.Limit == 0 || !v.HasField(name))
 }

@@ -32,22 +32,21 @@ func checkWhere(t *testing.T, arg string, values []string) {
 	for _, test := range unindexed.Tests {
 		test.Index = nil
 	}
-	m := eval.NewMachine(tree)
-	advice.ProblemsBeforeScan(tree, &m.Seen)
+	judge := advice.NewJudge(tree)
+	judge.ProblemsBeforeScan()
 	for _, text := range values {
 		value := []byte(text)
-		got, want := m.Selects(t.Context(), "k", value), eval.NewMachine(unindexed).Selects(t.Context(), "k", value)
+		got, want := judge.Machine.Selects(t.Context(), "k", value), eval.NewMachine(unindexed).Selects(t.Context(), "k", value)
 		if got != want {
 			t.Fatalf("%q selects %q: %v, want %v", arg, value, got, want)
 		}
-		for i, test := range tree.Tests {
+		for _, test := range tree.Tests {
 			advice.SimilarField(value, test.Field)
-			if advice.OrdersTimeAsText(test, &m.Seen.Tests[i], m.Outcomes[i], value) {
-				advice.SkippedJob(test, m.Outcomes[i], "k")
-			}
 		}
+		judge.IsJobReliable(value)
+		judge.SkippedTimes("k", value)
 	}
-	for _, p := range slices.Concat(advice.Problems(tree, &m.Seen, advice.Database), advice.SQLDifferences(tree, &m.Seen)) {
+	for _, p := range slices.Concat(judge.Problems(), judge.Surprises()) {
 		advice.IsExpression(p.UnseenField, []string{"a", "b"})
 		if p.Text == "" || p.Hint == "" {
 			t.Fatalf("%q has the problem %+v, want a text and a hint", arg, p)

@@ -16,28 +16,34 @@ import (
 
 // A field.Caveat is a reason why one comparison may not be what the user meant, such as "NA" against
 // a number. During a scan, package eval counts the values with each caveat in a field.Tally, which
-// also keeps one of them as an example. This file turns the tallies of a test into problems, by
-// answering three questions about each caveat:
+// also keeps one of them as an example. This file decides which caveats become doubts, and so fail
+// the command. It answers three questions about each:
 //
-//	stillStands    Is it worth a message, now that all values are known?
-//	provesMistake  Is it so suspicious that the command fails?
+//	stillStands     Is it worth a message, now that all values are known?
+//	provesMistake   Is it so suspicious that the command fails?
 //	describeCaveat  What does the message say?
 //
 // A test is one comparison of --where, such as total>5, and its terms are its operands.
 
 // caveatProblems returns a problem for each caveat of a test that still stands.
-func caveatProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations, source Source) (all []Problem) {
+func (j *Judge) caveatProblems(test *syntax.Test) (all []Problem) {
+	seen := j.seen(test)
 	for caveat := range field.CaveatCount {
 		if seen.WithCaveat[caveat].N == 0 || !stillStands(test, seen, caveat) {
 			continue
 		}
-		p := describeCaveat(tree, test, seen, caveat, source)
-		p.IsUnsafe = seen.RiskySelected[caveat].N > 0
-		p.MayBeMeant = !provesMistake(test, seen, caveat)
-		if caveat == field.Keyword && isOrdinaryNone(test) {
-			p.MayBeMeant, p.IsSuspicious = true, true
+
+		p := j.describeCaveat(test, caveat)
+		p.isUnsafe = seen.RiskySelected[caveat].N > 0
+		p.isAboutData = caveat == field.Incomparable
+		switch {
+		case !provesMistake(test, seen, caveat):
+			p.Verdict = Note
+		case caveat == field.Keyword && isOrdinaryNone(test):
+			p.Verdict = FailIfStrict
+		case p.isAboutData && j.IsForWorker:
+			p.Verdict = Warn
 		}
-		p.IsAboutData = caveat == field.Incomparable
 		all = append(all, p.about(test))
 	}
 	return all
@@ -45,7 +51,7 @@ func caveatProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObserva
 
 // stillStands reports whether a caveat still stands, now that all values are known.
 func stillStands(test *syntax.Test, seen *eval.TestObservations, caveat field.Caveat) bool {
-	someTermMatched := slices.ContainsFunc(test.Terms, func(term *syntax.Term) bool { return seen.Terms[term.ID].Matched })
+	someTermMatched := anyMatched(seen, test.Terms)
 	affectsMostValues := 2*seen.CountByCaveat[caveat] > seen.Filled
 
 	// A word is compared with now as text. That is right if the field holds nothing but words.
@@ -121,7 +127,8 @@ func namesTime(name string) bool {
 }
 
 // describeCaveat returns the text and the hint for the values that have a caveat.
-func describeCaveat(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations, caveat field.Caveat, source Source) (p Problem) {
+func (j *Judge) describeCaveat(test *syntax.Test, caveat field.Caveat) (p Problem) {
+	seen := j.seen(test)
 	t := seen.WithCaveat[caveat]
 	values, example := format.HumanPlural(t.N, "value"), Example(t)
 	switch caveat {
@@ -130,7 +137,7 @@ func describeCaveat(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObserva
 		p.Hint = "a code like 03 equals only itself; double quotes compare the exact text, and >= with <= the number"
 	case field.TrailingZeros:
 		p.Text = "a zero at the end counts in a version, but not in an amount; that decides the result for " + values + example
-		p.Hint, p.Commands = textOrNumberHint(tree, test)
+		p.Hint, p.Commands = textOrNumberHint(j.Tree, test)
 	case field.YearOrNumber:
 		p.Text = "the year was compared as a number with " + values + " that may be Unix time" + example
 		p.Hint = "name a month to compare times, as in 'created>=2026-01'"
@@ -146,7 +153,7 @@ func describeCaveat(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObserva
 			"if you mean the text, put it in double quotes"
 	case field.TextOrder:
 		p.Text = "dates, times, amounts and versions in this form are compared as text, where 10 comes before 9; that affects " + values + example
-		p.Hint = cmp.Or(ConversionHint(t, source), "kvsh orders numbers like 1200.5 and times like 2026-11-03; convert the field, or select with a glob")
+		p.Hint = cmp.Or(ConversionHint(t, j.Source), "kvsh orders numbers like 1200.5 and times like 2026-11-03; convert the field, or select with a glob")
 	case field.LetterCase:
 		p.Text = "like is case-sensitive, and case alone decides the result for " + values + example
 		p.Hint = "ilike ignores case; to match case without this note, use a glob like 'name=A*'"
@@ -154,7 +161,7 @@ func describeCaveat(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObserva
 		p.Text = "true is not 1 and false is not 0, which decides the result for " + values + example
 		p.Hint = "write true or false, spelled as in the data; if you mean only the number, put it in double quotes"
 	case field.OtherElement:
-		return describeElements(tree, test, t)
+		return describeElements(j.Tree, test, t)
 	case field.Brackets:
 		p.Text = "[...] matches one character of a set, but some values contain these very brackets; that affects " + values + example
 		p.Hint = `write \[ for the bracket itself, as in '*\[bot]'; if you mean the set, write it another way, as in [tob]`
@@ -162,7 +169,7 @@ func describeCaveat(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObserva
 		p.Text = "in double quotes, * and ? are not wildcards; as a glob it would match " + values + " more" + example
 		p.Hint = `leave out the quotes for a glob, or write \* and \? without quotes for the characters themselves`
 	default:
-		return describeIncomparable(test, seen, source)
+		return describeIncomparable(test, seen, j.Source)
 	}
 	return p
 }

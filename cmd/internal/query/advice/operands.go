@@ -9,7 +9,6 @@ import (
 	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/search"
 	"kvsh/cmd/internal/query/syntax"
-	"kvsh/format"
 	"kvsh/format/field"
 )
 
@@ -20,12 +19,10 @@ import (
 //	email <> lower(email)  compares with a text         the command fails
 //	total <> price * qty   compares with a glob         the command fails
 //	score = '?'            compares with a glob         a note, but del, edit and work refuse
-//	age <> 30              selects keys without an age  a note, but del and edit refuse
 //
-// operandProblems finds conditions like the first two, and SQLDifferences finds the last two. A
-// test is one comparison, and a term is one of its operands. The parser has recorded what else each
-// term may mean (see syntax/readings.go), and the scan has observed which of these readings fit the
-// data.
+// operandProblems finds conditions like the first two, and singleQuotedGlobs finds the last. A test
+// is one comparison, and a term is one of its operands. The parser has recorded what else each term
+// may mean (see syntax/readings.go), and the scan has observed which of these readings fit the data.
 
 // operandProblems returns a problem for each term that has not matched a value, if misreading can
 // explain it. A term that has matched (see eval.TermObservations) is taken to be meant as it is
@@ -38,10 +35,10 @@ func operandProblems(test *syntax.Test, seen *eval.TestObservations) (all []Prob
 		if isListOfStrings(term) && seen.ArraySeen && test.IsNegated {
 			// Some values may hold this very text, as after an import from CSV. The arrays still differ.
 			all = append(all, Problem{
-				Text:       quote.Word(term.Text) + " is a text, which no array equals",
-				Hint:       elementsHint,
-				IsUnsafe:   true,
-				MayBeMeant: seen.Terms[term.ID].Matched || !hasMatchedItem(seen, term),
+				Text:     quote.Word(term.Text) + " is a text, which no array equals",
+				Hint:     elementsHint,
+				isUnsafe: true,
+				Verdict:  failIf(!seen.Terms[term.ID].Matched && anyMatched(seen, term.AsList)),
 			}.about(test))
 			continue
 		}
@@ -49,7 +46,7 @@ func operandProblems(test *syntax.Test, seen *eval.TestObservations) (all []Prob
 			continue
 		}
 		if p, ok := misreading(test, seen, term); ok {
-			p.IsUnsafe = p.IsUnsafe || selectsOtherValues
+			p.isUnsafe = p.isUnsafe || selectsOtherValues
 			all = append(all, p.about(test))
 		}
 	}
@@ -61,11 +58,6 @@ func operandProblems(test *syntax.Test, seen *eval.TestObservations) (all []Prob
 func isListOfStrings(term *syntax.Term) bool {
 	isForeignList := term.Quoting == field.DoubleQuoted && term.AsList != nil
 	return isForeignList && strings.ContainsAny(term.Text, `'"`)
-}
-
-// hasMatchedItem reports whether some value equals an item that a term would have as a list.
-func hasMatchedItem(seen *eval.TestObservations, term *syntax.Term) bool {
-	return slices.ContainsFunc(term.AsList, func(item *syntax.Term) bool { return seen.Terms[item.ID].Matched })
 }
 
 const elementsHint = "to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'"
@@ -98,7 +90,7 @@ func meantAsExpression(test *syntax.Test, seen *eval.TestObservations, term *syn
 		p.Text = operand + " was compared as text, because a condition has no arithmetic"
 		p.Hint = "write an age instead, such as -1h for an hour ago; if you mean the text, put it in double quotes"
 
-	case test.LooksLikeFormula(term, seen.SecondFieldSeen):
+	case looksLikeFormula(test, seen, term):
 		p.Text = operand + " was compared as one text, and no value equals it"
 		p.Hint = `a formula has no prefix not, arithmetic or function (see "kvsh help where"); if you mean the text, put all of it in quotes`
 		if test.IsAlsoFormula {
@@ -106,7 +98,7 @@ func meantAsExpression(test *syntax.Test, seen *eval.TestObservations, term *syn
 		}
 		// In a list, the other items may have selected keys that the intended second test would
 		// have rejected. So this is unsafe even after =.
-		p.IsUnsafe = len(test.Terms) > 1
+		p.isUnsafe = len(test.Terms) > 1
 
 	case callsFunctionOfField(test, seen, term):
 		p.Text = operand + " looks like a function of a field, but was compared as text"
@@ -122,6 +114,13 @@ func meantAsExpression(test *syntax.Test, seen *eval.TestObservations, term *syn
 	return p, true
 }
 
+// looksLikeFormula reports whether the user probably meant a term as more than a text. "Love and
+// Death in Venice" is only a text, unless the values have a field called Death.
+func looksLikeFormula(test *syntax.Test, seen *eval.TestObservations, term *syntax.Term) bool {
+	hasSecondTest := (test.IsAlsoFormula || seen.SecondFieldSeen) && term.HasJoiner()
+	return hasSecondTest || test.HasSQLIn(term)
+}
+
 // meantAsField explains an operand that is the name of another field, as in price>cost.
 func meantAsField(test *syntax.Test, seen *eval.TestObservations) (Problem, bool) {
 	if !seen.OperandFieldSeen {
@@ -132,7 +131,7 @@ func meantAsField(test *syntax.Test, seen *eval.TestObservations) (Problem, bool
 		Hint: "a condition cannot compare two fields; if you mean the text, put it in double quotes",
 
 		// level=error is a correct test of a text, even if the values also have a field "error".
-		MayBeMeant: !test.Orders() && !stillStands(test, seen, field.AsText),
+		Verdict: failIf(test.Orders() || stillStands(test, seen, field.AsText)),
 	}, true
 }
 
@@ -203,7 +202,7 @@ func meantAsList(seen *eval.TestObservations, term *syntax.Term) (p Problem, ok 
 	}
 
 	// Without a clear separator, the operand may be one value, as in "status=not paid".
-	p.MayBeMeant = !listSeparator().MatchString(term.Text)
+	p.Verdict = failIf(listSeparator().MatchString(term.Text))
 	return p, true
 }
 
@@ -248,72 +247,22 @@ func callsFunctionOfField(test *syntax.Test, seen *eval.TestObservations, term *
 	return term.Text == test.Expression && (seen.ExpressionFieldSeen || slices.ContainsFunc(test.ExpressionNames, isTestedField))
 }
 
-// SQLDifferences returns problems for two documented rules of kvsh that can select other keys than
-// SQL would: an operand in single quotes can be a glob, and an empty field satisfies a negation. It
-// reports only the cases that suggest that the user has SQL in mind, such as age<>30 but not a lone
-// age!=30.
-func SQLDifferences(tree *syntax.Tree, observed *eval.Observations) (all []Problem) {
-	for i, test := range tree.Tests {
-		seen := &observed.Tests[i]
-		for _, term := range test.Terms {
-			matches := seen.Terms[term.ID]
-			// Tables often use ? for a missing number, so a lone ? is probably meant literally.
-			mayMeanText := matches.TextMatched || term.Text == "?"
-			if mayMeanText && matches.OtherMatch != "" {
-				all = append(all, Problem{
-					Text:       quote.Word(term.Text) + " is in single quotes, so it is a glob, which also matches " + quote.Word(matches.OtherMatch),
-					Hint:       "use double quotes for the exact text, or no quotes for the glob",
-					MayBeMeant: !matches.TextMatched,
-					IsUnsafe:   true,
-				}.about(test))
-			}
+// singleQuotedGlobs returns a problem for each glob in single quotes that is probably meant as a
+// text, as it would be in SQL, and has matched another value.
+func singleQuotedGlobs(test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
+	for _, term := range test.Terms {
+		matches := seen.Terms[term.ID]
+
+		// Tables often use ? for a missing number, so a lone ? is probably meant literally.
+		mayMeanText := matches.TextMatched || term.Text == "?"
+		if mayMeanText && matches.OtherMatch != "" {
+			all = append(all, Problem{
+				Text:     quote.Word(term.Text) + " is in single quotes, so it is a glob, which also matches " + quote.Word(matches.OtherMatch),
+				Hint:     "use double quotes for the exact text, or no quotes for the glob",
+				Verdict:  failIf(matches.TextMatched),
+				isUnsafe: true,
+			}.about(test))
 		}
-
-	}
-	return append(all, EmptyFields(tree, observed)...)
-}
-
-// selectsEmptyUnasked reports whether a negation has selected an empty field that SQL would leave
-// out, and nothing in the conditions shows that the user has thought of empty fields.
-func selectsEmptyUnasked(tree *syntax.Tree, observed *eval.Observations, test *syntax.Test) bool {
-	selectsEmpty := observed.Tests[test.ID].SelectedEmpty > 0 && HasKnownField(tree, observed, test)
-	return selectsEmpty && !testsForEmpty(tree, test.Field)
-}
-
-// EmptyFields returns a problem for each negation for which selectsEmptyUnasked holds.
-func EmptyFields(tree *syntax.Tree, observed *eval.Observations) (all []Problem) {
-	for i, test := range tree.Tests {
-		if !selectsEmptyUnasked(tree, observed, test) {
-			continue
-		}
-		seen := &observed.Tests[i]
-		name, text := test.InFormula()
-		all = append(all, Problem{
-			Text: "unlike in SQL, an empty field satisfies this test, which selects " + format.HumanPlural(seen.SelectedEmpty, "value"),
-			Hint: fmt.Sprintf("to leave them out, replace this test with (%s and %s is not null); to select them, with %s",
-				text, name, withEmptyFields(test, seen)),
-			MayBeMeant: true,
-		}.about(test))
 	}
 	return all
-}
-
-// testsForEmpty reports whether some test compares the named field with an empty operand, as "is
-// null" does. That shows that the user has thought of empty fields.
-func testsForEmpty(tree *syntax.Tree, name string) bool {
-	isEmpty := func(term *syntax.Term) bool { return term.Operand.Class() == field.EmptyClass }
-	return slices.ContainsFunc(tree.Tests, func(test *syntax.Test) bool { return test.Field == name && slices.ContainsFunc(test.Terms, isEmpty) })
-}
-
-// withEmptyFields returns a formula that selects the same keys as a negation, but says that empty
-// fields are meant: (age<>30 or age is null). Without its parentheses, its "or" would override an
-// "and" beside it.
-func withEmptyFields(test *syntax.Test, seen *eval.TestObservations) string {
-	name, text := test.InFormula()
-	either := fmt.Sprintf("(%s or %s is null)", text, name)
-	if seen.ArraySeen {
-		// "is null" would add values that the negation has rejected, such as ["a",null] for <>a.
-		return fmt.Sprintf("(%s and %s)", text, either)
-	}
-	return either
 }

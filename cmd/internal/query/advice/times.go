@@ -2,6 +2,7 @@ package advice
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"kvsh/cmd/internal/message/quote"
@@ -26,9 +27,22 @@ func ordersByWord(test *syntax.Test, word string) bool {
 	return test.Orders() && (isWord(test.Terms[0]) || isWord(test.Terms[0].UpperBound))
 }
 
-// OrdersTimeAsText reports whether o, the outcome of a test for a stored value, rests on the
-// alphabetical order of a time. seen has the observations about the values tested so far.
-func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Outcome, value []byte) bool {
+// IsJobReliable reports whether the job that the machine has just selected meets the conditions even
+// without the tests that have compared a time as text, or whose field is misspelled. value is the
+// value of that job.
+func (j *Judge) IsJobReliable(value []byte) bool {
+	return j.Tree.Formula.Holds(func(test *syntax.Test) bool {
+		if !j.Machine.Outcomes[test.ID].IsTrue || j.ordersTimeAsText(test, value) {
+			return false
+		}
+		isMisspelled := !j.seen(test).FieldSeen && SimilarField(value, test.Field) != ""
+		return !isMisspelled
+	})
+}
+
+// ordersTimeAsText reports whether the outcome of a test rests on the alphabetical order of a time.
+// value is the value that the machine has just tested.
+func (j *Judge) ordersTimeAsText(test *syntax.Test, value []byte) bool {
 	if !test.Orders() {
 		return false
 	}
@@ -40,6 +54,7 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 		}
 	}
 
+	o, seen := j.Machine.Outcomes[test.ID], j.seen(test)
 	switch o.Caveat {
 	case field.TextOrder:
 		// The value has a form that kvsh does not order, such as 01/31/26. Amounts and versions
@@ -61,20 +76,34 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 	return false
 }
 
-// SkippedJob returns the warning that a worker has skipped a key for which OrdersTimeAsText is
-// true.
-func SkippedJob(test *syntax.Test, o eval.Outcome, key string) Problem {
-	hint := "compare with a time like 2026-11-03, -7d or now(); if text is meant, put it in double quotes"
-	if o.Caveat == field.TextOrder {
-		var skipped field.Tally
-		skipped.Add(key, o.Value)
-		hint = cmp.Or(ConversionHint(skipped, Database), hint)
-	}
-	return Problem{Text: "skipping jobs whose time would be compared as text, such as " + quote.Word(key), Hint: hint}.about(test)
+// SkippedTimes is for a job that the machine has just tested, and that a worker leaves out. It
+// returns a warning for each test that has compared a time as text, and could have changed the result.
+func (j *Judge) SkippedTimes(key string, value []byte) (all []Problem) {
+	j.Machine.EachRelevantTest(func(test *syntax.Test) {
+		if !j.ordersTimeAsText(test, value) {
+			return
+		}
+
+		p := Problem{
+			Text:    "skipping jobs whose time would be compared as text, such as " + quote.Word(key),
+			Hint:    "compare with a time like 2026-11-03, -7d or now(); if text is meant, put it in double quotes",
+			Verdict: Warn,
+		}
+		if o := j.Machine.Outcomes[test.ID]; o.Caveat == field.TextOrder {
+			var skipped field.Tally
+			skipped.Add(key, o.Value)
+			p.Hint = cmp.Or(ConversionHint(skipped, Database), p.Hint)
+		}
+		all = append(all, p.about(test))
+	})
+	return all
 }
 
-// HasMisreadTime reports whether a test has compared a time operand with a value that looks like a
-// date or a number but cannot be read as a time.
-func HasMisreadTime(test *syntax.Test, seen *eval.TestObservations) bool {
-	return seen.WithCaveat[field.Incomparable].IsFigure && test.OrdersTimes()
+// HasMisreadTime reports whether a test that is not yet reported has compared a time with a value
+// that looks like a date or a number, but cannot be read as a time.
+func (j *Judge) HasMisreadTime() bool {
+	return slices.ContainsFunc(j.Tree.Tests, func(test *syntax.Test) bool {
+		hasUnreadFigure := j.seen(test).WithCaveat[field.Incomparable].IsFigure
+		return hasUnreadFigure && test.OrdersTimes() && !j.IsReported[test]
+	})
 }

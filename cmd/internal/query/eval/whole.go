@@ -39,19 +39,11 @@ type WholeObservations struct {
 	ObjectsBeforeMatch int64
 }
 
-// TakesObjectsForEmpty reports the first surprise: objects were selected only because they lack the
-// member. If some other object has the member, the user probably meant just that.
-func (seen *WholeObservations) TakesObjectsForEmpty() bool {
-	return seen.SelectedAsEmpty && !seen.MemberSeen
-}
-
-// MissesObjects reports the second surprise: nothing was selected, but the text of an object
-// matches.
-func (seen *WholeObservations) MissesObjects() bool {
-	// Each machine of a parallel scan has its own limit, so together they search further than one
-	// would. Ignoring later matches keeps the answer independent of the number of cores.
-	hasEarlyMatch := seen.TextMatchSeen && seen.ObjectsBeforeMatch < maxSearchedObjects
-	return hasEarlyMatch && !seen.AnySelected
+// HasEarlyTextMatch reports whether TextMatchSeen was set within maxSearchedObjects. Each machine of
+// a parallel scan has its own limit, so together they search further than one would. Ignoring later
+// matches keeps the answer independent of the number of cores.
+func (seen *WholeObservations) HasEarlyTextMatch() bool {
+	return seen.TextMatchSeen && seen.ObjectsBeforeMatch < maxSearchedObjects
 }
 
 // merge adds the observations about later entries.

@@ -12,19 +12,19 @@ import (
 // were probably meant as SQL, so that package advice can fail the command. It never changes which
 // keys are selected.
 
-// LooksLikeFormula reports whether the user probably meant a term as more than a text.
-// hasSecondField says that some value has the test's SecondField. So "Love and Death in Venice" is
-// only a text, unless the values have a field called Death.
-func (test *Test) LooksLikeFormula(term *Term, hasSecondField bool) bool {
+// HasSQLIn reports whether a term of the test looks like SQL, whatever the values are.
+func (test *Test) HasSQLIn(term *Term) bool {
 	if !term.MayHoldSQL() {
 		return false
 	}
-	hasSecondTest := (test.IsAlsoFormula || hasSecondField) && joiner().MatchString(term.Text)
 
 	// In "a= and b", the operand of a is missing. But a list may well have the item "Or Yehuda".
 	lacksOperand := len(test.Terms) == 1 && leadingJoiner().MatchString(term.Text)
-	return hasSecondTest || lacksOperand || sqlInOperand().MatchString(term.Text)
+	return lacksOperand || sqlInOperand().MatchString(term.Text)
 }
+
+// HasJoiner reports whether an unquoted term has a word or a symbol that could join two tests.
+func (term *Term) HasJoiner() bool { return term.MayHoldSQL() && joiner().MatchString(term.Text) }
 
 // MayHoldSQL is a quick test that saves ordinary operands the time to compile the regular
 // expressions of this file.
