@@ -103,8 +103,8 @@ func isSpelledAs(operand *field.Operand, v field.Value) bool {
 		return false
 	}
 	isOperand := func(number []byte) bool {
-		order, doubt := operand.Compare(field.Value{Kind: field.Number, Raw: number})
-		return order == 0 && doubt != field.Incomparable
+		order, caveat := operand.Compare(field.Value{Kind: field.Number, Raw: number})
+		return order == 0 && caveat != field.Incomparable
 	}
 	return operand.IsDigitsOfDate(v) || slices.ContainsFunc(files.PlainNumbers(v.Text()), isOperand)
 }
