@@ -2,10 +2,8 @@ package cmdline
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
@@ -15,26 +13,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// sqlStatement matches the start of a SELECT, INSERT, UPDATE or DELETE. A SELECT must have a FROM,
-// which tells it from the SELECT of Redis.
-var sqlStatement = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)^\s*(select\s.*\bfrom\b|insert\s+(or\s+\w+\s+)?into\s|update\s+\S+\s+set\s|delete\s+from\s)`)
-})
+// This file explains two habits from SQL that clash with kvsh's rules for quotes: a whole
+// statement, and a --where condition that is not in quotes.
 
-// sqlHint returns the hint for a statement that sqlStatement matches. For a SELECT, it also shows
-// how to export the data to sqlite3. That would not help a statement that writes, which would
-// change only the copy.
-func sqlHint(statement string) notice.Notice {
-	const noSQL = `kvsh has no SQL; "help queries" shows how to select keys and values`
-	verb := strings.ToLower(strings.Fields(statement)[0])
-	if verb == "update" {
-		return notice.Hint("kvsh has no SQL; edit changes the fields of selected records, as in edit -w status=open --set owner=ada")
-	}
-	if verb != "select" {
-		return notice.Hint(noSQL)
-	}
-	export := notice.Run("export", "--key", "key", "--format", "sql").WithRedirect("| sqlite3 copy.db")
-	return notice.Note(noSQL, export.WithLabel("to query with SQL, export a table to sqlite3"))
+// isSQL reports whether the words of a line are one of the statements of SQL in respellings.
+func isSQL(line []string) bool {
+	verbs := []string{"select", "insert", "update", "delete"}
+	kind, _ := lookUp(line)
+	return kind == adviceRule && slices.Contains(verbs, strings.ToLower(line[0]))
 }
 
 const quoteCondition = `put the whole condition in double quotes, as in -w "n>5 and city='Rome'"`
@@ -44,11 +30,17 @@ const quoteCondition = `put the whole condition in double quotes, as in -w "n>5 
 // other error is returned unchanged.
 func ExplainSQL(err error) error {
 	e, ok := errors.AsType[*words.SyntaxError](err)
-	if !ok || !sqlStatement().MatchString(e.Line) {
+	if !ok {
 		return err
 	}
-	e.Reason = "unknown command " + quote.Word(strings.Fields(e.Line)[0])
-	return &exit.Error{Err: err, Hint: sqlHint(e.Line)}
+	line := strings.Fields(e.Line)
+	if !isSQL(line) {
+		return err
+	}
+
+	_, advice := lookUp(line)
+	e.Reason = "unknown command " + quote.Word(line[0])
+	return &exit.Error{Err: err, Hint: notice.Hint(strings.Join(advice, " "))}
 }
 
 // WithFormulaHint adds a hint to e, the error about surplus operands, if they seem to be the rest

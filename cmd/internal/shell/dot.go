@@ -121,8 +121,6 @@ func unknownDot(s *session.Session, line []string) error {
 		e.Hint = respelling
 	case session.FindShellSetting(bare) != nil:
 		e.Hint.Text = fmt.Sprintf("did you mean %q?", ".set "+bare)
-	case cmdline.Synonym(name) != "":
-		e.Hint.Text = fmt.Sprintf("did you mean %q?", cmdline.Synonym(name))
 	case cmdline.IsCommand(bare):
 		e.Hint.Text = fmt.Sprintf("did you mean %q?", bare)
 	}
