@@ -11,6 +11,14 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// This file chooses the hint about an unknown flag:
+//
+//	typed           hint                                source
+//	undo -n         --dry-run shows what would change   the FlagHints of the command
+//	list --csv      the output mode is -m csv           the names of the modes
+//	list --prefx    did you mean --prefix?              guessFlag
+//	get --bogus     get takes --at --await …            describeFlags
+
 // A FlagHint is advice about flags that a command lacks, but that users know from other commands or
 // programs.
 type FlagHint struct {
@@ -33,10 +41,10 @@ func DryRunHint() FlagHint {
 // keys.
 var SelectionFlags = []string{"w", "where", "prefix", "regex", "suffix", "contains", "older-than"}
 
-// UnknownFlagHint returns the hint about a flag that c does not have, or "". dashes is "-" or "--",
+// unknownFlagHint returns the hint about a flag that c does not have, or "". dashes is "-" or "--",
 // and name is the rest of the flag. The command's own FlagHints come first. If nothing more
 // specific fits, the hint lists the flags of the command.
-func UnknownFlagHint(c *cobra.Command, dashes, name string) string {
+func unknownFlagHint(c *cobra.Command, dashes, name string) string {
 	spec := SpecOf(c)
 	for _, hint := range spec.FlagHints {
 		if !slices.Contains(hint.Flags, name) {
@@ -48,41 +56,20 @@ func UnknownFlagHint(c *cobra.Command, dashes, name string) string {
 		return hint.Text
 	}
 
-	// The parser has collected the operands before the flag. If there is a surplus one, it may be a
-	// program, and the flag may be meant for that program.
-	needed, _ := spec.OperandCount()
-	mayBeForProgram := c.Flags().NArg() > needed
 	near := guessFlag(c, dashes, name)
 	switch {
 	case dashes == "--" && slices.Contains(format.ModeNames(), name):
 		return "the output mode is -m " + name
 	case near != "":
 		return "did you mean --" + near + "?"
-	case strings.ReplaceAll(name, "-", "") == "keepttl":
-		return "set --keep-ttl changes a value and keeps its expiry"
-	case spec.Program == MayRunProgram && mayBeForProgram:
+	case !c.HasParent():
+		return ""
+	case spec.Program != NoProgram:
 		return describeFlags(c) + "; put -- before the program and its flags"
-	case spec.Program == RunsProgram && mayBeForProgram:
-		return "put -- before the program and its flags: " + c.Use
-	case printsRows(spec) && isOutputFlag(spec, name):
-		return "-m MODE chooses the output format, as in -m json; > FILE writes the output to a file"
-	case c.HasParent():
-		return describeFlags(c)
+	case slices.Contains([]string{"o", "output", "format"}, name):
+		return "-m MODE chooses the output format, as in -m json, and > FILE writes a file; " + describeFlags(c)
 	}
-	return ""
-}
-
-// printsRows reports whether the main result of a command is its output, which -m formats.
-func printsRows(spec *Spec) bool {
-	return !spec.Writes && spec.Program != RunsProgram && spec.Operand(0).Kind != Path
-}
-
-// isOutputFlag reports whether other programs choose their output with a flag of this name.
-func isOutputFlag(spec *Spec, name string) bool {
-	if name == "o" {
-		return spec.Name != "grep" // The -o of grep(1) means something else.
-	}
-	return name == "output" || name == "format"
+	return describeFlags(c)
 }
 
 // describeFlags returns a sentence that lists the flags of a command.
@@ -105,16 +92,14 @@ func describeFlags(c *cobra.Command) string {
 	return exit.CommandName(c) + " takes " + strings.Join(names, " ")
 }
 
-// guessFlag returns the name of the flag that an unknown long flag probably means, or "". The name
-// of an output mode is not a misspelled flag.
+// guessFlag returns the name of the flag that an unknown long flag probably means, or "". The
+// unknown flag may be an option of Redis' SET, as in --nx, or a misspelling.
 func guessFlag(c *cobra.Command, dashes, name string) string {
-	if dashes != "--" || slices.Contains(format.ModeNames(), name) {
+	if dashes != "--" {
 		return ""
 	}
-
-	flagOfRedisOption := map[string]string{"nx": "if-absent", "xx": "if-exists", "ex": "ttl"}
-	if flag, ok := flagOfRedisOption[strings.ToLower(name)]; ok && c.Flags().Lookup(flag) != nil {
-		return flag
+	if option, ok := findSetOption(name); ok && FindFlag(c, option.flag) != nil {
+		return strings.TrimPrefix(option.flag, "--")
 	}
 
 	var names []string

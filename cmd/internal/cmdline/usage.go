@@ -196,7 +196,7 @@ func FlagError(c *cobra.Command, err error) error {
 		name, dashes := missing.GetSpecifiedName(), dashesOf(missing.GetSpecifiedShortnames())
 		e := exit.CommandUsagef(c, "unknown flag %s%s", dashes, quote.Bare(name))
 		e.Word = dashes + name
-		if hint := UnknownFlagHint(c, dashes, name); hint != "" {
+		if hint := unknownFlagHint(c, dashes, name); hint != "" {
 			e.Hint.Text = hint
 		}
 		if mayBeKey(c, missing.GetSpecifiedShortnames()) {
