@@ -8,14 +8,13 @@
 //
 // Every format that can be both exported and imported preserves keys and values byte for byte. An
 // Importer accounts for every row as a record, the header or a skipped row. It rejects ambiguous
-// input with an error that gives the position and suggests how to import the file, and it tests the
-// suggested flags on the start of the input first. Each format is documented beside its encoder or
-// reader, including whether a truncated file is detected.
+// input with an error that gives the position and suggests how to import the file. Each format is
+// documented beside its encoder or reader, including whether a truncated file is detected.
 //
-// This package detects the format (detect.go), calls its reader or writer (import.go, export.go),
-// and tests suggestions (trials.go). The table of all formats is in formats.go. The readers and
-// writers are in packages under internal, one for each family of formats, such as tables or
-// jsonfile. The families share package codec, and none imports another.
+// This package detects the format (detect.go), and calls its reader or writer (import.go,
+// export.go). The table of all formats is in formats.go. The readers and writers are in packages
+// under internal, one for each family of formats, such as tables or jsonfile. The families share
+// package codec, and none imports another.
 //
 // Other programs should not use this package.
 //

@@ -1,5 +1,3 @@
 package files
 
-const TrialSize = trialSize
-
 var WithFlags = ImportOptions.with

@@ -120,10 +120,13 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 	}
 	if !isObject {
 		e := m.In.ErrorAt(0, "expected an object")
+		if m.isArray {
+			codec.Suggest(e, codec.Suggestion{Text: "number the elements", Flags: []string{"--number"}})
+		}
 		if bytes.TrimSpace(object)[0] == '"' && m.isArray {
 			codec.Suggest(e, codec.Suggestion{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
 		}
-		return codec.Suggest(e, codec.Suggestion{Text: "number the elements", Flags: []string{"--number"}})
+		return e
 	}
 	return m.nameError
 }

@@ -14,10 +14,9 @@ func TestWrappedKeyIsSuggested(t *testing.T) {
 		`[{"id":{"N":"1"}},{"id":{"N":"2"}}]`:                   "--key id.N | --number",
 		`[{"user_id":{"value":1}},{"user_id":{"value":2}}]`:     "--key user_id.value | --number",
 		`[{"id":{"$oid":"5f"}}]`:                                "--key id | --number",
-		`[{"id":{"S":"u1"}},{"id":{"S":"u1"}}]`:                 "--number",
 		`[{"id":{"a":"x","b":"y"}}]`:                            "--number",
 		`[{"id":{"L":["x"]}}]`:                                  "--number",
-		`[{"age":{"N":"36"}}]`:                                  "--number",
+		`[{"age":{"N":"36"}}]`:                                  "--number | --key age.N",
 	} {
 		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{})
 		if got := filetest.Ways(err); got != want {

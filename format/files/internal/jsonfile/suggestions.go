@@ -134,32 +134,33 @@ func (m *jsonReader) hasID() bool {
 	return slices.ContainsFunc(m.members, func(f member) bool { return codec.IsIDName(f.name) && f.isScalar() })
 }
 
-// fieldSuggestions is like Options.KeySuggestions, for the members of an object. It never suggests
-// an object or a list as the key, because its JSON text would become the key. If an object only
-// wraps a scalar, it suggests the path to the scalar instead.
+// fieldSuggestions is like Options.KeySuggestions, for the members of an object. It suggests neither
+// a null as the key, nor an object or a list, whose JSON text would become the key. If an object
+// only wraps a scalar, it suggests the path to the scalar instead.
 func (m *jsonReader) fieldSuggestions(members []member, want string) []codec.Suggestion {
-	isComposite := map[string]bool{}
-	wrappedPaths := map[string]string{}
+	// keyPaths has the argument of --key for each member that could be the key.
+	keyPaths := map[string]string{}
 	for _, f := range members {
-		isComposite[f.name] = !f.isScalar()
-		wrappedPaths[f.name] = m.wrappedPath(f)
+		switch {
+		case !f.isScalar():
+			keyPaths[f.name] = m.wrappedPath(f)
+		case !f.isNull():
+			keyPaths[f.name] = f.name
+		}
 	}
 
 	var suggestions []codec.Suggestion
 	for _, s := range m.Opt.KeySuggestions(namesOf(members), want) {
-		if codec.IsKeyColumn(s) && isComposite[suggestedKey(s)] {
-			path := wrappedPaths[suggestedKey(s)]
-			if path == "" {
-				continue
-			}
-			s = codec.KeyColumnSuggestion(path)
+		if !codec.IsKeyColumn(s) {
+			suggestions = append(suggestions, s)
+		} else if path := keyPaths[suggestedKey(s)]; path != "" {
+			suggestions = append(suggestions, codec.KeyColumnSuggestion(path))
 		}
-		suggestions = append(suggestions, s)
 	}
 
 	// A pair such as --key Name --value Value comes last, because it drops the other fields.
 	key, value, isPair := pairFields(namesOf(members))
-	if isPair && !isComposite[key] && !m.Opt.SelectsFields() {
+	if isPair && keyPaths[key] == key && !m.Opt.SelectsFields() {
 		suggestions = append(suggestions, codec.Suggestion{
 			Text:  "to store only the field " + value + " as the value",
 			Flags: []string{"--key", key, "--value", value},

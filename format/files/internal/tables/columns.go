@@ -150,14 +150,14 @@ func (c *columns) addNamed(name string) {
 // addUnnamed adds an extra column that is named after its number.
 func (c *columns) addUnnamed() {
 	i := len(c.names)
-	name := c.claimName(NumberedColumn(i))
+	name := c.claimName(numberedColumn(i))
 	c.names = append(c.names, name)
 	c.unnamed = append(c.unnamed, true)
 	c.extra = append(c.extra, column(i))
 }
 
-// NumberedColumn returns the default name of the column with zero-based index i.
-func NumberedColumn(i int) string { return "column" + strconv.Itoa(i+1) }
+// numberedColumn returns the default name of the column with zero-based index i.
+func numberedColumn(i int) string { return "column" + strconv.Itoa(i+1) }
 
 // claimName reserves a unique name for the next column, and returns it. While the name is taken, it
 // appends the 1-based number of that column, so a second "price" in column 3 becomes price_3.
@@ -304,7 +304,7 @@ func (t *Reader) missingColumnError() *codec.InputError {
 func (t *Reader) namesRequiredColumns(at int) bool {
 	cols := columns{names: t.cellNames(at)}
 	for i, name := range cols.names {
-		cols.names[i] = cmp.Or(name, NumberedColumn(i))
+		cols.names[i] = cmp.Or(name, numberedColumn(i))
 	}
 	cols.assignRoles(t.Opt)
 	return cols.hasRequired(t.Opt)

@@ -26,9 +26,9 @@ import (
 //   - If import finds the exported cells, at once or with flags that its error suggests, the guard
 //     keeps the quoting. But a CSV table that has one column, or another separator than a comma,
 //     gets quotes if they make the flags needless.
-//   - Otherwise it writes the cells of CSV with more quoting; see requoter.
-//   - If that does not help either, it writes the table as in the first case, and Misreading
-//     reports the problem.
+//   - Otherwise it writes the cells of CSV with more quoting, if that helps; see requoter.
+//   - If not, it writes the table as in the first case. Unless a second round of suggested flags
+//     finds the cells, Misreading reports the problem.
 //
 // A Guard buffers its input, so the caller must call Close.
 type Guard struct {
@@ -79,10 +79,11 @@ type Misreading struct {
 type Outcome int
 
 const (
-	ReturnsAtOnce   Outcome = iota // import finds the exported cells
-	returnsByHint                  // import refuses the table, but suggests flags that work
-	MisreadAloud                   // import warns, or refuses the table and suggests nothing that works
-	MisreadSilently                // import finds other cells, and does not warn
+	ReturnsAtOnce     Outcome = iota // import finds the exported cells
+	returnsByHint                    // import refuses the table, but suggests flags that work
+	returnsByTwoHints                // those flags meet a second refusal, whose flags work
+	MisreadAloud                     // import warns, or refuses the table and suggests nothing that works
+	MisreadSilently                  // import finds other cells, and does not warn
 )
 
 func (o Outcome) isMisread() bool { return o >= MisreadAloud }
@@ -213,7 +214,7 @@ func (g *Guard) processHead(head []byte) (text []byte, next guardPhase) {
 	outcome := g.readBack(head, want)
 	lacksCommas := len(want[0]) == 1 || g.dialect.separator != ','
 	mayNeedQuotes := outcome == returnsByHint && lacksCommas && !g.isTSV
-	if !outcome.isMisread() && !mayNeedQuotes {
+	if outcome <= returnsByHint && !mayNeedQuotes {
 		return head, passing
 	}
 
@@ -222,34 +223,47 @@ func (g *Guard) processHead(head []byte) (text []byte, next guardPhase) {
 		header := bytes.Clone(g.headerOf(head))
 		q := newRequoter(g.dialect, header, g.isSheet)
 		requoted := slices.Concat(q.newHeader, q.requote(head[len(header):]))
-		if mayNeedQuotes && g.readBack(requoted, want) != ReturnsAtOnce {
-			return head, passing
-		}
-		if !g.readBack(requoted, want).isMisread() {
+		if quoted := g.readBack(requoted, want); quoted < outcome && !quoted.isMisread() {
 			g.requoter = q
 			return requoted, requoting
 		}
 	}
 
-	g.misreading = g.describeMisreading(head, want, outcome)
+	if outcome.isMisread() {
+		g.misreading = g.describeMisreading(head, want, outcome)
+	}
 	return head, passing
 }
 
 // readBack imports text twice, with its format given by an option and by a file name. It compares
 // the cells with want, and returns the worse outcome.
-func (g *Guard) readBack(text []byte, want [][]string) (worst Outcome) {
-	for _, byName := range []bool{false, true} {
-		result, hints := g.importOnce(text, byName, nil, want)
-		works := func(hint codec.Suggestion) bool {
-			result, _ := g.importOnce(text, byName, hint.Flags, want)
-			return hint.Convert == "" && result == ReturnsAtOnce
+func (g *Guard) readBack(text []byte, want [][]string) Outcome {
+	return max(g.importLikeUser(text, false, want), g.importLikeUser(text, true, want))
+}
+
+// importLikeUser imports text. If it is refused, it tries the flags that the error suggests, and
+// then adds the flags that the next error suggests. byName and want are as in ImportFunc.
+func (g *Guard) importLikeUser(text []byte, byName bool, want [][]string) Outcome {
+	outcome, hints := g.importOnce(text, byName, nil, want)
+	for _, hint := range withoutConversions(hints) {
+		second, nextHints := g.importOnce(text, byName, hint.Flags, want)
+		if second == ReturnsAtOnce {
+			return returnsByHint
 		}
-		if slices.ContainsFunc(hints, works) {
-			result = returnsByHint
+
+		for _, next := range withoutConversions(nextHints) {
+			third, _ := g.importOnce(text, byName, slices.Concat(hint.Flags, next.Flags), want)
+			if third == ReturnsAtOnce {
+				outcome = returnsByTwoHints
+			}
 		}
-		worst = max(worst, result)
 	}
-	return worst
+	return outcome
+}
+
+// withoutConversions returns the hints that need no other program.
+func withoutConversions(hints []codec.Suggestion) []codec.Suggestion {
+	return slices.DeleteFunc(hints, func(s codec.Suggestion) bool { return s.Convert != "" })
 }
 
 // describeMisreading returns the Misreading for a text that import has misread with the given

@@ -189,7 +189,11 @@ func (t *Reader) refuseCandidate(c candidate, search *headerSearch) error {
 	if t.Opt.Number {
 		e = t.In.LineError("this line looks like a record, not like a header", numberSuggestion())
 	}
-	t.suggestHeader(e, c, names)
+	if c.isLast && t.Opt.IsFeed {
+		// As a header, the line would leave no records, so --delete would delete every key.
+		e.Suggestions = nil
+	}
+	t.suggestHeader(e, c, names, search.maxWidth)
 	if c.isBelowTitle {
 		t.suggestOneColumn(e)
 	}
@@ -200,8 +204,8 @@ func (t *Reader) refuseCandidate(c candidate, search *headerSearch) error {
 // suggestHeader adjusts the suggestions of e to the doubts about the candidate, which is at the
 // start of the window and has the cells in names. If the candidate is below a title or looks like a
 // record, each suggestion gets --header LINE. If the candidate may be a record, --header no is
-// suggested too, and comes first if that is the likelier reading.
-func (t *Reader) suggestHeader(e *codec.InputError, c candidate, names []string) {
+// suggested too, and comes first if that is the likelier reading. width is the table's width.
+func (t *Reader) suggestHeader(e *codec.InputError, c candidate, names []string, width int) {
 	if c.isBelowTitle || c.verdict == likelyRecord {
 		line := strconv.FormatInt(t.In.LineNumber(), 10)
 		for i := range e.Suggestions {
@@ -214,15 +218,33 @@ func (t *Reader) suggestHeader(e *codec.InputError, c candidate, names []string)
 	hasSignOfHeader := c.verdict == obviousHeader || slices.ContainsFunc(names, codec.IsIDName) || t.Opt.Key != ""
 	switch {
 	case c.verdict == likelyRecord:
-		e.Suggestions = slices.Insert(e.Suggestions, 0, NoHeaderSuggestion())
+		e.Suggestions = slices.Insert(e.Suggestions, 0, t.noHeaderSuggestions(width)...)
 	case c.isLast || !hasSignOfHeader:
-		e.Suggestions = append(e.Suggestions, NoHeaderSuggestion())
+		e.Suggestions = append(e.Suggestions, t.noHeaderSuggestions(width)[0])
 	}
 }
 
-// NoHeaderSuggestion suggests --header no.
-func NoHeaderSuggestion() codec.Suggestion {
-	return codec.Suggestion{Text: "if the table has no header", Flags: []string{"--header", "no"}}
+// noHeaderSuggestions suggests --header no for a table of the given width. Unless the options then
+// find a key, it adds --number or the first column. It returns at least one suggestion.
+func (t *Reader) noHeaderSuggestions(width int) []codec.Suggestion {
+	const text = "if the table has no header"
+	isPairs := width == 2 && !t.Opt.SelectsFields()
+	namesNumberedColumn := strings.HasPrefix(t.Opt.Key, "column")
+	if isPairs || namesNumberedColumn || t.Opt.Number {
+		return []codec.Suggestion{{Text: text, Flags: []string{"--header", "no"}}}
+	}
+
+	suggestions := []codec.Suggestion{
+		{Text: text + ", and number the records", Flags: []string{"--header", "no", "--number"}},
+	}
+	// With --secret, the first column may hold the secrets, and keys are not encrypted.
+	if t.Opt.Secret || t.Opt.MayBeErrorText() {
+		return suggestions
+	}
+	return append(suggestions, codec.Suggestion{
+		Text:  text + ", and name the field that is the key",
+		Flags: []string{"--header", "no", "--key", numberedColumn(0)},
+	})
 }
 
 func numberSuggestion() codec.Suggestion {

@@ -79,21 +79,17 @@ func (t *Reader) rowNamesSuggestion() codec.Suggestion {
 		cell = `""` + cell
 	}
 
-	// edit has the same effect as the awk command below, so that the suggestion can be tested.
-	edit := func(text []byte) []byte {
-		at := 0
-		for range headerLine - 1 {
-			at += bytes.IndexByte(text[at:], '\n') + 1
-		}
-		return slices.Concat(text[:at], []byte(cell), text[at:])
-	}
-
 	// Write ' and % as octal escapes. The first would end the shell's quoting, and the second is
 	// special in Convert, which is a format string.
 	literal := strings.NewReplacer("'", `\047`, "%", `\045`).Replace(strconv.Quote(cell))
-	return codec.WithEdit(codec.Suggestion{
+	s := codec.Suggestion{
 		Text:    "if the first column has no name, as in R's tables (if it is the last, use --ragged)",
 		Convert: fmt.Sprintf("awk 'NR == %d { $0 = %s $0 } 1' %%s", headerLine, literal),
 		Flags:   t.explicitHeaderFlags(),
-	}, edit)
+	}
+	if !t.Opt.SelectsFields() {
+		// An import of keys and values would leave out the new column.
+		s.Flags = append(s.Flags, "--number")
+	}
+	return s
 }

@@ -20,7 +20,8 @@ func TestHintsForWideRows(t *testing.T) {
 		{"a,b;c\nd,e;f\n", files.ImportOptions{Name: "t.tsv", Number: true, Header: "1"}, "--separator ; | --separator , | --separator tab"},
 
 		{"a\tb\nx\t1\t2\ny\t3\t4\n", numbered, addTab},
-		{"a\tb\nx\t1\t2\ny\t3\t\n", files.ImportOptions{Name: "t.tsv"}, `awk 'NR == 1 { $0 = "\t" $0 } 1' %s --number --header 1`},
+		{"a\tb\nx\t1\t2\ny\t3\t\n", numbered, addTab},
+		{"key\tvalue\nx\t1\t2\ny\t3\t4\n", files.ImportOptions{Name: "t.tsv"}, addTab + " --number"},
 		{"a\tb\nx\t1\t2\ny\t3\n", numbered, "--ragged"},
 		{"\"a\",\"b\"\n\"x\",1,2\n\"y\",3,4\n", files.ImportOptions{Number: true}, `awk 'NR == 1 { $0 = "\"\"," $0 } 1' %s --header 1`},
 		{"Title\nname,b\nx,p,2\ny,q,3\n", files.ImportOptions{Key: "name"}, `awk 'NR == 2 { $0 = "," $0 } 1' %s --header 2`},

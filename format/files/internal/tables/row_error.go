@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,8 +10,8 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// This file builds the errors about the current row of a Reader. Most of them suggest flags, which
-// package files tests against the input before the user sees them.
+// This file builds the errors about the current row of a Reader. Most of them suggest flags for
+// the next run.
 
 const faultNoNewline = "cut off: no line feed at the end"
 
@@ -40,14 +41,52 @@ func (t *Reader) otherKeySuggestions() []codec.Suggestion {
 	return t.keySuggestions(names, t.Opt.KeyName())
 }
 
-// keySuggestions is like codec.Options.KeySuggestions, but each suggestion begins with the --header
-// flags that keep the current choice of header.
+// keySuggestions is like codec.Options.KeySuggestions, but leaves out the columns that the sample
+// shows to be unfit. Each suggestion begins with the --header flags that keep the current choice of
+// header.
 func (t *Reader) keySuggestions(names []string, want string) []codec.Suggestion {
-	suggestions := t.Opt.KeySuggestions(names, want)
+	if t.header.isAbsent() {
+		// The default names key and value apply only if no flag selects fields.
+		names = slices.Clone(names)
+		for i := range names {
+			names[i] = numberedColumn(i)
+		}
+	}
+
+	isUnfit := t.unfitKeys(names)
+	suggestions := slices.DeleteFunc(t.Opt.KeySuggestions(names, want), func(s codec.Suggestion) bool {
+		return codec.IsKeyColumn(s) && isUnfit[s.Flags[1]]
+	})
 	for i := range suggestions {
 		suggestions[i].Flags = slices.Concat(t.header.flags, suggestions[i].Flags)
 	}
 	return suggestions
+}
+
+// unfitKeys returns the names of the columns that have an empty or a repeated cell in the first rows
+// of the window. The window may begin with the header, so a cell that could be a name is ignored.
+func (t *Reader) unfitKeys(names []string) map[string]bool {
+	if len(names) == 1 {
+		// A list of keys loses nothing by a repeat.
+		return nil
+	}
+
+	type cell struct{ column, text string }
+	isSeen, isUnfit := map[cell]bool{}, map[string]bool{}
+	for fields := range t.sampleRows(0) {
+		for i, field := range fields[:min(len(fields), len(names))] {
+			c := cell{names[i], string(field)}
+			mayBeName := cmp.Or(c.text, numberedColumn(i)) == c.column
+			if mayBeName || isBlank(fields) {
+				continue
+			}
+			if c.text == "" || isSeen[c] {
+				isUnfit[c.column] = true
+			}
+			isSeen[c] = true
+		}
+	}
+	return isUnfit
 }
 
 // shortRowError refuses a row that ends before a required column.

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -118,22 +119,14 @@ type columnShapes struct {
 // sampleShapes returns the shapes in each column of the row at offset at in the window, and the
 // first cell of that row.
 func (t *Reader) sampleShapes(at int) (shapes []columnShapes, firstCell string) {
-	r := row{dialect: t.dialect}
-	text := t.In.Window()[at:]
-	for rows := 0; rows < SampleRows && len(text) > 0; rows++ {
-		n, _, fault := r.split(text)
-		if fault != nil {
-			break
-		}
-		text = text[n:]
-
-		isTop := rows == 0
+	for fields := range t.sampleRows(at) {
+		isTop := shapes == nil
 		if isTop {
-			shapes = make([]columnShapes, len(r.fields))
-			firstCell = string(r.fields[0])
+			shapes = make([]columnShapes, len(fields))
+			firstCell = string(fields[0])
 		}
-		for i := range min(len(shapes), len(r.fields)) {
-			s := shapeOf(bytes.TrimSpace(r.fields[i]))
+		for i := range min(len(shapes), len(fields)) {
+			s := shapeOf(bytes.TrimSpace(fields[i]))
 			if isTop {
 				shapes[i].top = s
 			} else if s != emptyShape {
@@ -142,6 +135,22 @@ func (t *Reader) sampleShapes(at int) (shapes []columnShapes, firstCell string) 
 		}
 	}
 	return shapes, firstCell
+}
+
+// sampleRows yields the fields of up to SampleRows rows, from offset at in the window. It stops at
+// a malformed row. The fields are valid only until the next iteration.
+func (t *Reader) sampleRows(at int) iter.Seq[[][]byte] {
+	return func(yield func([][]byte) bool) {
+		r := row{dialect: t.dialect}
+		text := t.In.Window()[at:]
+		for rows := 0; rows < SampleRows && len(text) > 0; rows++ {
+			n, _, fault := r.split(text)
+			if fault != nil || !yield(r.fields) {
+				return
+			}
+			text = text[n:]
+		}
+	}
 }
 
 // startsLikeRecord reports whether the top cell is a number, or has the same pattern of digits and
