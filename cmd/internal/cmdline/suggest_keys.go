@@ -27,7 +27,7 @@ const maxComparedKeys = 10_000
 // gets a hint that says so.
 func SuggestSimilarKey(s *session.Session, tx engine.Tx, typed []string, err error) error {
 	if datafile.Is(s.Path()) && hasKey(tx, datafile.FirstRow) {
-		return &exit.Error{Err: err, Hint: rowNumberHint(s.Running, s.Path(), typed[0])}
+		return &exit.Error{Err: err, Hint: rowNumberHint(s.Path(), typed[0])}
 	}
 	if !s.OutTerminal || s.Redirected {
 		return nil
@@ -42,11 +42,11 @@ func SuggestSimilarKey(s *session.Session, tx engine.Tx, typed []string, err err
 
 // rowNumberHint explains how to look for a value in the data file at path, whose keys are row
 // numbers.
-func rowNumberHint(ctx context.Context, path, value string) notice.Notice {
+func rowNumberHint(path, value string) notice.Notice {
 	text := "the key of a table is its row number, such as " + datafile.FirstRow + "; to find a row by a column"
 	ways := []notice.Command{notice.Run("list", "-v", "--where", "COLUMN="+value)}
-	if asMap, ok := datafile.MapImportCommand(ctx, path); ok {
-		ways = append(ways, asMap.WithLabel("to make each field of the object a key, import it"))
+	if asMap, ok := datafile.MapImportCommand(path); ok {
+		ways = append(ways, asMap.WithLabel("if the file is one object, import it to make each field a key"))
 	}
 	return notice.Note(text, ways...)
 }

@@ -1,7 +1,6 @@
 package datafile
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -15,31 +14,24 @@ import (
 )
 
 // This file builds the hints about a data file. Most are import commands that the user can paste.
+// A hint does not read the file. If a command needs further flags, the import will name them.
 
-// ImportCommand returns the shell command that imports a file under the same keys that the file has
-// when it is opened as a database. It reads a sample to find out whether the keys are row numbers.
-// If the sample does not tell, the command has no flags, and the import will explain what it needs.
-func ImportCommand(ctx context.Context, path string) notice.Command {
-	_, err := readSample(ctx, files.ImportOptions{Name: path, MayNumber: true})
-	if errors.Is(err, files.ErrNoKey) || suggestsNumbers(err) {
-		records, err := readSample(ctx, files.ImportOptions{Name: path, Number: true})
-		if err == nil && records > 0 {
-			return importCommand(path, "--number")
-		}
+// ImportCommands returns the shell commands that import a file: a plain import and, if the format
+// has records with fields, an import that numbers them.
+func ImportCommands(path string) []notice.Command {
+	commands := []notice.Command{importCommand(path)}
+	switch files.FormatOfName(path) {
+	case files.CSV, files.TSV, files.JSON, files.JSONL:
+		numbered := importCommand(path, "--number").WithLabel("if it has no field named key, number the records")
+		commands = append(commands, numbered)
 	}
-	return importCommand(path)
+	return commands
 }
 
 // MapImportCommand returns the shell command that imports each field of a JSON object as a key. It
-// returns false unless the file has the name of a JSON file, and a sample reads as a single object.
-func MapImportCommand(ctx context.Context, path string) (_ notice.Command, ok bool) {
-	if files.FormatOfName(path) != files.JSON {
-		return notice.Command{}, false
-	}
-	if _, err := readSample(ctx, files.ImportOptions{Name: path, Format: files.JSONMap}); err != nil {
-		return notice.Command{}, false
-	}
-	return importCommand(path, "--format", files.JSONMap.String()), true
+// returns false unless the file has the name of a JSON file.
+func MapImportCommand(path string) (_ notice.Command, ok bool) {
+	return importCommand(path, "--format", files.JSONMap.String()), files.FormatOfName(path) == files.JSON
 }
 
 // importCommand returns the shell command that imports a file into a database named after it.
