@@ -2,4 +2,4 @@ package tables
 
 const SampleSize = sampleSize
 
-var ParseDecimal = parseDecimal
+var IsDecimal = isDecimal

@@ -27,7 +27,7 @@ type shape string
 const (
 	emptyShape shape = ""
 
-	// numberShape is the shape of a number that parseDecimal accepts, other than a year.
+	// numberShape is the shape of a number that isDecimal accepts, other than a year.
 	numberShape shape = "0"
 
 	// yearShape is the shape of the numbers 1800 to 2199. A year may be a column name, unlike other
@@ -195,11 +195,10 @@ func (c columnShapes) hasTitleAboveFigures() bool {
 }
 
 func shapeOf(text []byte) shape {
-	if n, ok := parseDecimal(text); ok {
-		isYear := len(text) == 4 && 1800 <= n && n < 2200
-		if isYear {
-			return yearShape
-		}
+	switch {
+	case isYear(text):
+		return yearShape
+	case isDecimal(text):
 		return numberShape
 	}
 
@@ -230,39 +229,24 @@ func (s shape) isWords() bool { return strings.Trim(string(s), "a_ ") == "" }
 // isNumber reports whether a cell is a number other than a year.
 func isNumber(cell string) bool { return shapeOf([]byte(cell)) == numberShape }
 
-// parseDecimal parses a decimal number of up to 18 bytes that uses either a point or a comma as its
-// decimal separator.
-func parseDecimal(text []byte) (n float64, ok bool) {
-	// More digits than this could overflow an int64.
-	const maxDigits = 18
-	if len(text) > maxDigits {
-		return 0, false
-	}
+// maxDecimalSize is the length in bytes beyond which a run of digits is a code, and not a number.
+const maxDecimalSize = 18
 
-	// The result is digits/scale. scale has the sign, and a factor of 10 for each decimal place.
-	scale := 1.0
-	text, isNegative := bytes.CutPrefix(text, []byte("-"))
-	if isNegative {
-		scale = -1
-	} else {
-		text = bytes.TrimPrefix(text, []byte("+"))
+// isDecimal reports whether text is digits with an optional sign, and at most one point or comma.
+func isDecimal(text []byte) bool {
+	unsigned := text
+	if bytes.IndexAny(text, "+-") == 0 {
+		unsigned = text[1:]
 	}
-
-	var digits int64
-	var hasDigit, hasPoint bool
-	for _, c := range text {
-		switch {
-		case '0' <= c && c <= '9':
-			digits = digits*10 + int64(c-'0')
-			hasDigit = true
-			if hasPoint {
-				scale *= 10
-			}
-		case (c == '.' || c == ',') && !hasPoint:
-			hasPoint = true
-		default:
-			return 0, false
-		}
-	}
-	return float64(digits) / scale, hasDigit
+	mark := string(bytes.Trim(unsigned, decimalDigits))
+	hasDigit := len(mark) < len(unsigned)
+	return len(text) <= maxDecimalSize && hasDigit && (mark == "" || mark == "." || mark == ",")
 }
+
+// isYear reports whether text is one of the numbers 1800 to 2199.
+func isYear(text []byte) bool {
+	hasFourDigits := len(text) == 4 && len(bytes.Trim(text, decimalDigits)) == 0
+	return hasFourDigits && "1800" <= string(text) && string(text) < "2200"
+}
+
+const decimalDigits = "0123456789"
