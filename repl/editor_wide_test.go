@@ -3,6 +3,7 @@ package repl
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -63,9 +64,9 @@ func TestEditorWideCharacters(t *testing.T) {
 	}
 	d.Type(pasteBegin + text.String() + pasteEnd)
 	at(len(characters), "behind all")
-	for n := len(characters) - 1; n >= 0; n-- {
+	for n, character := range slices.Backward(characters) {
 		d.Type("\x1b[D")
-		at(n, fmt.Sprintf("to the left of %q", characters[n].text))
+		at(n, fmt.Sprintf("to the left of %q", character.text))
 	}
 	for n := range characters {
 		d.Type("\x1b[C")

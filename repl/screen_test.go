@@ -35,7 +35,7 @@ func TestScreenLaw(t *testing.T) {
 		for range 8 {
 			text := some(8)
 			v := view{prompt: "世> ", continuationPrompt: "… ", text: text, hint: some(3)}
-			b := buffer{bufferState: bufferState{text: text}}
+			b := buffer{text: text}
 			v.cursor = b.clusterBoundary(random.IntN(len(text) + 1))
 			for range random.IntN(3) {
 				v.below = append(v.below, item{parts: []string{some(3), some(3)}, selected: random.IntN(2) == 0})

@@ -116,8 +116,8 @@ func (s *Shell) isPrivate(source string) bool {
 // runSource runs the commands in source until one fails. It runs none if the syntax is wrong.
 func (s *Shell) runSource(source string) Outcome {
 	commands, err := words.Split(nil, source, words.ShellGrammar)
-	var syntax *words.SyntaxError
-	if !errors.As(err, &syntax) {
+	syntax, ok := errors.AsType[*words.SyntaxError](err)
+	if !ok {
 		// Also refuse sh syntax, such as && or $HOME, which would be taken for data.
 		syntax = words.FindShSyntax(source, commands)
 	}

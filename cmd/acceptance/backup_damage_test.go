@@ -172,7 +172,7 @@ func TestMonthWithDamagedHistory(t *testing.T) {
 
 			l.run("-q repair --from $BACKUPS --apply")
 			repaired := strings.Split(l.run("log"), "\n")
-			for _, line := range strings.Split(log, "\n") {
+			for line := range strings.SplitSeq(log, "\n") {
 				if !slices.Contains(repaired, line) {
 					t.Fatalf("after the repair, the log lacks %q", line)
 				}

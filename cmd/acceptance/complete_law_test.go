@@ -122,7 +122,7 @@ func TestTabKeepsAConditionOpenInBash(t *testing.T) {
 
 func TestTabPassesLevelsWithoutAChoice(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for _, key := range strings.Fields("https://ex.org/a https://ex.org/b app/ app/x/1 app/x/2 box/x/1 box/x/2 box/y cat/x/1 cat/x/2 cat/z") {
+	for key := range strings.FieldsSeq("https://ex.org/a https://ex.org/b app/ app/x/1 app/x/2 box/x/1 box/x/2 box/y cat/x/1 cat/x/2 cat/z") {
 		succeed(t, "t.kv", "set", key, "1")
 	}
 	succeed(t, "t.kv", "del", "cat/z")

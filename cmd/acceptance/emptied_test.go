@@ -23,7 +23,7 @@ func TestUpgradeStepsRecoverAnEmptiedDatabase(t *testing.T) {
 
 	// Sixteen such writes fill several segments of the log, and are flushed to a table.
 	setLargeValues := func(t *testing.T, filler string) {
-		for _, key := range strings.Fields("a b c d e f g h i j k l m n o p") {
+		for key := range strings.FieldsSeq("a b c d e f g h i j k l m n o p") {
 			succeed(t, "db.kv", "set", key, strings.Repeat(key+filler, 50_000))
 		}
 	}

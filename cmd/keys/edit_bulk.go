@@ -38,7 +38,7 @@ func editSelected(ctx context.Context, s *session.Session, sel *query.Selector, 
 		return err
 	}
 	keyRange.Borrow = true
-	e := &bulkEdit{bulkPlan: bulkPlan{sel: sel, keyRange: keyRange}, s: s, changes: changes}
+	e := &bulkEdit{sel: sel, keyRange: keyRange, s: s, changes: changes}
 
 	isDry := s.Settings.DryRun && !s.DB.InTx()
 	var preview *session.Preview

@@ -187,8 +187,7 @@ func kindOfValue(value []byte) field.Kind {
 // errNotJSON says where and why text is not JSON.
 func errNotJSON(text []byte) error {
 	cause := ""
-	var syntax *json.SyntaxError
-	if errors.As(json.Unmarshal(text, new(json.RawMessage)), &syntax) {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
 		cause = fmt.Sprintf(": %v at byte %d", syntax, syntax.Offset)
 	}
 	return exit.Usagef("--parse: %s is not JSON%s", quote.Word(string(text)), cause).

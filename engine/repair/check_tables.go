@@ -163,8 +163,8 @@ func (c *checker) verifyTable(ctx context.Context, t *table.Table) {
 
 // tableFault describes an error that Table.Verify found. part is the damaged part, or nil.
 func tableFault(t *table.Table, err error, part *table.Part) Fault {
-	var bad *engine.CorruptError
-	if !errors.As(err, &bad) {
+	bad, ok := errors.AsType[*engine.CorruptError](err)
+	if !ok {
 		bad = &engine.CorruptError{File: t.Name, Reason: err.Error()}
 	}
 	f := Fault{File: bad.File, Offset: bad.Offset, Reason: bad.Reason, Acknowledged: AcknowledgedYes}

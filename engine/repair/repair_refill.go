@@ -385,6 +385,6 @@ func (a *assumption) asLoss(s *sourceSnapshot, end engine.Rev) *Loss {
 		N:            1,
 		Unproven:     true,
 		isLowerBound: true,
-		affectedKeys: affectedKeys{versions: a.keys},
+		versions:     a.keys,
 	}
 }

@@ -65,7 +65,7 @@ func TestMeasureAt(t *testing.T) {
 		{"a reserved key is left out", []table.Version{versionOf(history.SyncFamily, "k", 7)}, true, 0, 0},
 	} {
 		g := gathererWith(t, append(test.versions, versionOf("", "other", 1))...)
-		g.losses = []*Loss{{First: 1, Last: 6, recoveryProgress: recoveryProgress{recoveredAt: 8}}}
+		g.losses = []*Loss{{First: 1, Last: 6, recoveredAt: 8}}
 		got, err := g.measureAt(5, test.isLogComplete)
 		if err != nil || got.Keys != test.keys+1 || got.maxExtra != test.tolerance || got.maxMissing != test.tolerance {
 			t.Errorf("%s: measureAt = %+v, %v, want %d keys, give or take %d", test.name, got, err, test.keys+1, test.tolerance)
@@ -109,10 +109,10 @@ func TestResetSyncWatermark(t *testing.T) {
 	}{
 		{"never synced", nil, []*Loss{{First: 3, Last: 4}}, false, unchanged},
 		{"metadata survives", metadata, []*Loss{{First: 3, Last: 4}}, false, 4},
-		{"a bound is metadata", nil, []*Loss{{First: 3, Last: 4, affectedKeys: affectedKeys{lo: key}}}, false, 4},
-		{"other keys are lost", metadata, []*Loss{{First: 3, Last: 4, affectedKeys: affectedKeys{lo: internalKey("orders", "k")}}}, false, unchanged},
-		{"recovered", metadata, []*Loss{{First: 3, Last: 4, recoveryProgress: recoveryProgress{recoveredAt: 4}}}, false, unchanged},
-		{"a later recovered loss", metadata, []*Loss{{First: 3, Last: 4}, {First: 6, Last: 7, recoveryProgress: recoveryProgress{recoveredAt: 7}}}, false, 7},
+		{"a bound is metadata", nil, []*Loss{{First: 3, Last: 4, lo: key}}, false, 4},
+		{"other keys are lost", metadata, []*Loss{{First: 3, Last: 4, lo: internalKey("orders", "k")}}, false, unchanged},
+		{"recovered", metadata, []*Loss{{First: 3, Last: 4, recoveredAt: 4}}, false, unchanged},
+		{"a later recovered loss", metadata, []*Loss{{First: 3, Last: 4}, {First: 6, Last: 7, recoveredAt: 7}}, false, 7},
 		{"an earlier repair", metadata, []*Loss{{First: 3, Last: 4, isFromEarlierRepair: true}}, false, unchanged},
 		{"after the end", metadata, []*Loss{{First: 11, Last: 11}}, false, unchanged},
 		{"beyond the end", metadata, []*Loss{{First: 9, Last: 12}}, false, 10},

@@ -52,7 +52,7 @@ func decodeCheckpoint(b []byte) (c checkpoint, ok bool) {
 // checkpointItem wraps an encoded checkpoint for end.read and end.put. It has no sync metadata, so
 // put stores the value unconditionally.
 func checkpointItem(id string, value []byte) item {
-	return item{keyedMetadata: keyedMetadata{keyRef: keyRef{id: id}}, value: value}
+	return item{id: id, value: value}
 }
 
 // checkpointID returns the key of the checkpoint for a partner: "@ID", or "@ID/FAMILY" for a sync
@@ -72,7 +72,7 @@ func (x *exchange) resumeFromCheckpoint(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	items, err := x.ends[0].read(ctx, []readRequest{{keyRef: keyRef{id: x.checkpointID(partnerID)}}})
+	items, err := x.ends[0].read(ctx, []readRequest{{id: x.checkpointID(partnerID)}})
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func (e *fastEnd) identify(context.Context) (uint64, error) { return uint64(e.i)
 
 func (e *fastEnd) beginRound(_ context.Context, since status) (roundStart, error) {
 	s, state := e.site(), e.w.stateOf(e.i)
-	result := roundStart{status: status{position: e.position(), clock: state.now}}
+	result := roundStart{position: e.position(), clock: state.now}
 	result.rev = s.rev
 	result.needsFullCompare = !since.isKnown() || !state.isWatermarkValid || !s.positions[e.partner].known
 	for k := range s.cells {
@@ -59,7 +59,7 @@ func (e *fastEnd) beginRound(_ context.Context, since status) (roundStart, error
 }
 
 func (e *fastEnd) metadataOf(k int) keyedMetadata {
-	return keyedMetadata{keyRef: keyRef{id: metadataIDs[k]}, metadata: e.site().cells[k].metadata}
+	return keyedMetadata{id: metadataIDs[k], metadata: e.site().cells[k].metadata}
 }
 
 func (e *fastEnd) sums(context.Context, []rangeChecksum) ([]rangeChecksum, error) {
@@ -154,7 +154,7 @@ func (e *fastEnd) merge(incoming *item) (order int) {
 	w, state, k := e.w, e.w.stateOf(e.i), keyIndex(incoming.id)
 	c, incomingBy := &e.site().cells[k], w.sites[e.partner].cells[k].metadataBy
 	localMetadata, localBy := w.currentMetadata(e.i, k)
-	local := item{keyedMetadata: keyedMetadata{metadata: localMetadata}, noValue: localMetadata.lacksValue(&c.latest), value: valueOf(localBy)}
+	local := item{metadata: localMetadata, noValue: localMetadata.lacksValue(&c.latest), value: valueOf(localBy)}
 	if !state.wins(incoming, &local.metadata) {
 		order = incoming.compare(local.version)
 		if order < 0 && local.metadata == c.metadata && !local.hasBeaten(&incoming.metadata) && state.classifyConflict(&local, incoming, nil) != noConflict {

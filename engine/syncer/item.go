@@ -139,7 +139,7 @@ func (meta *keyedMetadata) encode() []byte {
 // decodeMetadata decodes an entry of syncFamily. If the entry holds no metadata, the result has
 // only the id.
 func decodeMetadata(e *engine.Entry) keyedMetadata {
-	meta := keyedMetadata{keyRef: keyRef{id: e.Key}}
+	meta := keyedMetadata{id: e.Key}
 	if len(e.Value) < metadataHeaderSize || e.Deleted {
 		return meta
 	}

@@ -55,7 +55,7 @@ func requestsFor(queued []queuedKey) []readRequest {
 			return requests[:i]
 		}
 		size += len(queued[i].id)
-		requests[i] = readRequest{keyRef: keyRef{id: queued[i].id}, mayConflict: queued[i].mayConflict}
+		requests[i] = readRequest{id: queued[i].id, mayConflict: queued[i].mayConflict}
 	}
 	return requests
 }

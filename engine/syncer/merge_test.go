@@ -9,7 +9,7 @@ import (
 
 // An item that is too large is tried again without the losing value, and then reported.
 func TestPutOfLargeItem(t *testing.T) {
-	incoming := item{keyedMetadata: keyedMetadata{keyRef: refOf("\x00k")}, value: []byte("new"), author: "bob"}
+	incoming := item{keyRef: refOf("\x00k"), value: []byte("new"), author: "bob"}
 	incoming.version = version{engine.Stamp(0).Next(time.Now().Add(time.Hour)), 1}
 
 	for _, test := range []struct {

@@ -207,8 +207,8 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 		guarded.start(cmp.Or(o.LoginTime, silenceLimit))
 		p, banner, err := openPipe(guarded, guarded, maxBanner)
 		guarded.stop()
-		var unanswered *NoAnswerError
-		if errors.As(err, &unanswered) && unanswered.Got == "" && guarded.silence() > 0 {
+		unanswered, ok := errors.AsType[*NoAnswerError](err)
+		if ok && unanswered.Got == "" && guarded.silence() > 0 {
 			return [2]end{}, &SilenceError{Duration: guarded.silence()}
 		}
 		if errors.Is(err, ErrOtherProtocol) {

@@ -179,7 +179,7 @@ func (d *restoreDiff) isChanged(old, restored *keyState) (bool, error) {
 // state.
 func (d *restoreDiff) newOverride(old, restored *keyState) metadata {
 	// The override must beat the old write even if the clock is behind.
-	override := metadata{version: version{stamp: max(d.stamp, old.stamp+1), tieBreaker: d.storeID}}
+	override := metadata{stamp: max(d.stamp, old.stamp+1), tieBreaker: d.storeID}
 
 	// Its writer has seen all writes that the old store knew, so it conflicts with none of them.
 	override.priorStamp = max(old.stamp, old.priorStamp)

@@ -136,7 +136,7 @@ func (s *storeEnd) requestFullCompare(ctx context.Context, now int64) (roundStar
 	if err != nil {
 		return roundStart{}, err
 	}
-	return roundStart{status: status{position: newest, clock: now, needsFullCompare: true, wasEmpty: isEmpty}}, nil
+	return roundStart{position: newest, clock: now, needsFullCompare: true, wasEmpty: isEmpty}, nil
 }
 
 func (s *storeEnd) hasNoMetadata(ctx context.Context) (isEmpty bool, err error) {

@@ -63,7 +63,7 @@ func locateName(doc []byte, path string) (p pathEnd, ok bool) {
 	if found != (member{}) {
 		return pathEnd{span: span{found.value, found.end, start}, walked: path}, true
 	}
-	return pathEnd{span: span{start: start, end: bytes.LastIndexByte(doc, '}') + 1}, rest: path, last: last}, true
+	return pathEnd{start: start, end: bytes.LastIndexByte(doc, '}') + 1, rest: path, last: last}, true
 }
 
 func locatePath(doc []byte, path string) (pathEnd, error) {

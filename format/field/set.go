@@ -226,7 +226,7 @@ type Columns struct {
 func NewColumns(names ...string) *Columns {
 	// The reader need not drop repeated names, because Find lets a later match replace an earlier
 	// one.
-	c := &Columns{reader: reader{keepsRepeats: true}}
+	c := &Columns{keepsRepeats: true}
 	for _, name := range names {
 		c.add(name)
 	}

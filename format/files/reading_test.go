@@ -197,7 +197,7 @@ func TestWindowsPathInListing(t *testing.T) {
 
 // A caller can make an Importer from its exported fields, for example in a test of its own.
 func TestImporterLiteral(t *testing.T) {
-	m := files.Importer{ImportOptions: files.ImportOptions{Format: files.CSV, Number: true}}
+	m := files.Importer{Format: files.CSV, Number: true}
 	if line, _ := m.Reading(); line != "read as CSV: key = row number" {
 		t.Errorf("Reading() = %q", line)
 	}

@@ -522,8 +522,8 @@ func endsWord(c byte) bool { return isSpace(c) || endsCommand(c) }
 func splitUnfinished(src string) (closed string, commands []Command, err error) {
 	closed = src
 	commands, err = Split(nil, closed, ShellGrammar)
-	var syntax *SyntaxError
-	if errors.As(err, &syntax) && syntax.Open {
+	syntax, ok := errors.AsType[*SyntaxError](err)
+	if ok && syntax.Open {
 		closed += src[syntax.Offset : syntax.Offset+1]
 		commands, err = Split(nil, closed, ShellGrammar)
 	}

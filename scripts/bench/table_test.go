@@ -83,7 +83,7 @@ func TestGrid(t *testing.T) {
 	for i, millis := range []float64{2, 4, 6, 8} {
 		g.add([]string{"small", "large"}[i/2], result{
 			title: []string{"get", "set"}[i%2], limits: []limit{{3, "peer"}},
-			binaries: []column{{program: program{median: millis}}}, peers: []program{{name: "peer", median: 2}},
+			binaries: []column{{median: millis}}, peers: []program{{name: "peer", median: 2}},
 		})
 	}
 	var got strings.Builder

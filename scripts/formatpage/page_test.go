@@ -161,7 +161,7 @@ func (p part) offset(s string, end int) (int, error) {
 		return end - n, err
 	}
 	at := 0
-	for _, term := range strings.Split(s, "+") {
+	for term := range strings.SplitSeq(s, "+") {
 		n, err := p.size(term)
 		if err != nil {
 			return 0, err

@@ -2,6 +2,7 @@ package lawtest
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -288,9 +289,7 @@ func goingBackArrives(e *event) string {
 			return n.family == e.step.family && strings.HasPrefix(n.key, e.flag("--prefix")) && (!e.has("--key") || n.key == e.flag("--key"))
 		}
 		want = e.before.data.only(func(n name) bool { return !isSelected(n) || !e.has("--delete") })
-		for n, entry := range then.data.only(isSelected) {
-			want[n] = entry
-		}
+		maps.Copy(want, then.data.only(isSelected))
 	}
 	return difference(e.reliable(want), e.reliable(e.after.data))
 }

@@ -9,13 +9,12 @@ import (
 
 	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/message/notice"
-	"kvsh/engine/backup"
 )
 
 // A current backup of one database does not count for another one with the same name.
 func TestCheckAgeOfDatabasesWithOneName(t *testing.T) {
 	saved := func(source string, age time.Duration) Backup {
-		return Backup{Name: "n", Info: backup.Info{Path: t.TempDir() + "/n.kvs", Source: source, Created: time.Now().Add(-age)}}
+		return Backup{Name: "n", Path: t.TempDir() + "/n.kvs", Source: source, Created: time.Now().Add(-age)}
 	}
 	const week = 7 * 24 * time.Hour
 	for _, test := range []struct {
@@ -41,7 +40,7 @@ func TestCheckAgeOfDatabasesWithOneName(t *testing.T) {
 func TestCheckAgeSaysWhy(t *testing.T) {
 	t.Chdir(t.TempDir())
 	saved := func(name, source string, age time.Duration) Backup {
-		return Backup{Name: name, Info: backup.Info{Path: "b/f.kvs", Source: source, Created: time.Now().Add(-age)}}
+		return Backup{Name: name, Path: "b/f.kvs", Source: source, Created: time.Now().Add(-age)}
 	}
 	withoutHistory := saved("n", "a-1", 0)
 	withoutHistory.isFallback = true

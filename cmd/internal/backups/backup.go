@@ -71,7 +71,7 @@ func (b *Backup) setInfo(info backup.Info) {
 
 // readFile is like Read, but misses a fallback snapshot that only the last-run file marks.
 func readFile(path string) Backup {
-	b := Backup{Info: backup.Info{Path: path}, Encoding: EncodingOf(path), Name: savedName(path)}
+	b := Backup{Path: path, Encoding: EncodingOf(path), Name: savedName(path)}
 	var (
 		info backup.Info
 		err  error

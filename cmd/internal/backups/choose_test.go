@@ -36,7 +36,7 @@ func saves(d Database, days ...int) (files []Backup) {
 }
 
 func unreadableFile(day int, err error) []Backup {
-	return []Backup{{Info: backup.Info{Path: fileOf(day)}, Name: "app", Err: err}}
+	return []Backup{{Path: fileOf(day), Name: "app", Err: err}}
 }
 
 // restoredFrom returns a database that was restored from the snapshot of a day.

@@ -130,7 +130,7 @@ func fallbacksAmong(paths []string) map[string]bool {
 	fallbacks := make(map[string]bool)
 	linesOf := make(map[string]map[string]bool) // by last-run file
 	for _, path := range paths {
-		b := Backup{Info: backup.Info{Path: path}, Name: savedName(path)}
+		b := Backup{Path: path, Name: savedName(path)}
 		if b.Name == "" {
 			continue
 		}

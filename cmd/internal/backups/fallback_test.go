@@ -61,7 +61,7 @@ func TestFallbackAlwaysComparesSettings(t *testing.T) {
 	saved.Provenance.Settings = 1
 
 	for _, db := range []DB{WithHistory{}, DamagedHistory{}} {
-		r := jobRun{Job: Job{DB: db, Path: path}}
+		r := jobRun{DB: db, Path: path}
 		if got := r.hasCurrentSettings(saved); got == r.savesFallback() {
 			t.Errorf("hasCurrentSettings() = %t for a %T", got, db)
 		}

@@ -121,7 +121,7 @@ func findMetadata(stanzas []*age.Stanza) (*headerMetadata, error) {
 
 	// Parse errors are ignored. Instead, each stanza is formatted again and compared with the
 	// original, which catches a malformed argument as well as a wrong CRC.
-	m := &headerMetadata{Info: backup.Info{Source: args[0], Keys: UnknownKeys}, recipients: args[5]}
+	m := &headerMetadata{Source: args[0], Keys: UnknownKeys, recipients: args[5]}
 	_, _ = fmt.Sscanf(args[1], "%d.%d.%d", &m.Place.Inode, &m.Place.Born, &m.Place.Path)
 	rev, _ := strconv.ParseUint(args[2], 10, 64)
 	stamp, _ := strconv.ParseUint(args[3], 10, 64)

@@ -4,12 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/backup"
 	"kvsh/engine/disk/manifest"
 )
 
 func TestLastWithHistory(t *testing.T) {
-	old := Backup{Info: backup.Info{Rev: 50, Created: time.Now().Add(-48 * time.Hour), History: manifest.ParseHistory("10.9.a.true.log:12-13")}}
+	old := Backup{Rev: 50, Created: time.Now().Add(-48 * time.Hour), History: manifest.ParseHistory("10.9.a.true.log:12-13")}
 	for _, c := range []struct {
 		name, history string // of the later snapshot
 		restored      manifest.Restore
@@ -27,7 +26,7 @@ func TestLastWithHistory(t *testing.T) {
 		{name: "repair in the middle", history: "10.9.b.true.log:12-13,state:20-55", keep: 7 * day, isSpared: true},
 		{name: "repair of later records", history: "10.9.b.true.log:12-13,log:51-52,end:50-50", keep: 7 * day},
 	} {
-		later := Backup{Info: backup.Info{History: manifest.ParseHistory(c.history), Provenance: manifest.Provenance{Restored: c.restored}}}
+		later := Backup{History: manifest.ParseHistory(c.history), Provenance: manifest.Provenance{Restored: c.restored}}
 		if got := later.History.String(); got != c.history {
 			t.Errorf("ParseHistory(%q) = %s", c.history, got)
 		}

@@ -29,7 +29,7 @@ func inWorld(t *testing.T, play func(*world)) {
 
 // at returns the database in a directory, at a host and path. Every directory holds another copy.
 func at(directory, host, path uint64) Database {
-	d := Database{Backup: Backup{Name: "app"}}
+	d := Database{Name: "app"}
 	d.Source, d.Place = fmt.Sprint("id-", directory), manifest.Place{Inode: directory}
 	d.Provenance.Location = manifest.Location{Host: host, Path: path}
 	return d

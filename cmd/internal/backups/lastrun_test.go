@@ -4,14 +4,12 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
-
-	"kvsh/engine/backup"
 )
 
 // A run that is noted counts for the backup with that state, and for no other.
 func TestLastRun(t *testing.T) {
 	created := time.Date(2026, 3, 1, 3, 17, 0, 0, time.UTC)
-	b := Backup{Name: "notes", Info: backup.Info{Path: filepath.Join(t.TempDir(), "notes.kvs"), Source: "a-1", Rev: 5, Stamp: 9, Created: created}}
+	b := Backup{Name: "notes", Path: filepath.Join(t.TempDir(), "notes.kvs"), Source: "a-1", Rev: 5, Stamp: 9, Created: created}
 	if got := b.LastRun(); !got.Equal(created) {
 		t.Errorf("LastRun without a note = %v, want %v", got, created)
 	}

@@ -16,8 +16,8 @@ func FuzzIntent(f *testing.F) {
 	f.Add("f", "k", "text\n", 226)
 	f.Fuzz(func(t *testing.T, family, key, text string, cut int) {
 		one := dbconn.Secret{
-			QueuedKey: dbconn.QueuedKey{Family: family, Key: key},
-			Sum:       secret.SumOf([]byte(key)), Text: secret.SumsOfText([]byte(text)),
+			Family: family, Key: key,
+			Sum: secret.SumOf([]byte(key)), Text: secret.SumsOfText([]byte(text)),
 		}
 		want := []dbconn.Secret{one, one}
 		encoded := string(encodeIntent(want))

@@ -115,7 +115,7 @@ func (b *Builder) Visit(v *table.Version) {
 // Of computes the digest of revision at from all versions in src, which it closes. src may leave
 // out the values.
 func Of(ctx context.Context, src table.Source, at engine.Rev) (Digest, error) {
-	b := Builder{Digest: Digest{Rev: at}}
+	b := Builder{Rev: at}
 	err := table.Each(ctx, src, func(v *table.Version) error {
 		b.Visit(v)
 		return nil

@@ -93,8 +93,8 @@ var refusals = map[string]struct {
 // explain turns an error from host into a *store.Error for the user. A refusal that is not in
 // refusals keeps etcd's own words.
 func explain(host string, err error) error {
-	var refused *refusal
-	if !errors.As(err, &refused) {
+	refused, ok := errors.AsType[*refusal](err)
+	if !ok {
 		return store.Explain(host, err)
 	}
 

@@ -72,7 +72,7 @@ func TestPermissions(t *testing.T) {
 		{"compact", false, func() error { return db.Compact(ctx, new(time.Duration)) }},
 	}
 	const none = "flushall"
-	for _, missing := range strings.Fields(none + ` del eval exists get hdel hget hkeys hmget hset hsetnx rename set time xadd xrange xtrim
+	for missing := range strings.FieldsSeq(none + ` del eval exists get hdel hget hkeys hmget hset hsetnx rename set time xadd xrange xtrim
 		zadd zlexcount zrangebylex zrangebyscore zrem zrevrangebylex zscan zscore`) {
 		server.Ask("flushall")
 		server.Ask(slices.Concat([]string{"acl", "setuser", acl[0], "reset"}, acl[1:], []string{"-" + missing})...)

@@ -71,7 +71,7 @@ func TestCheckInfo(t *testing.T) {
 		{fields: "maxmemory:100 maxmemory_policy:volatile-lru"},
 		{fields: "maxmemory:100 maxmemory_policy:allkeys-lfu", wantPolicy: "allkeys-lfu"},
 	} {
-		cl := &client{Connection: store.Connection{ReadsCutOffReplica: c.rescues}}
+		cl := &client{ReadsCutOffReplica: c.rescues}
 		err := cl.checkInfo(strings.ReplaceAll(c.fields, " ", "\r\n"), nil)
 		if err != c.want || cl.server.evictingPolicy != c.wantPolicy {
 			t.Errorf("%+v: checkInfo() = %v, and the policy is %q", c, err, cl.server.evictingPolicy)

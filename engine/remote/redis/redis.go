@@ -95,7 +95,7 @@ func Open(address string, c store.Connection) (store.Backend, error) {
 		return nil, err
 	}
 
-	b := &backend{client: client{Connection: c, username: a.User, hosts: a.Hosts, told: map[string]bool{}}}
+	b := &backend{Connection: c, username: a.User, hosts: a.Hosts, told: map[string]bool{}}
 	b.checkConn = b.detectRollback
 	if a.Scheme == "rediss" {
 		b.secure, err = store.Certificates()

@@ -74,7 +74,7 @@ func (s *scriptedServer) Commit(ctx context.Context, t *Transaction) (Answer, er
 }
 
 func (s *scriptedServer) Log(context.Context, engine.Rev, engine.Rev, bool) ([]Record, error) {
-	r := Record{Commit: engine.Commit{Rev: 6}, ID: "other"}
+	r := Record{Rev: 6, ID: "other"}
 	if s.isOwnLog {
 		r.ID = s.id
 	}

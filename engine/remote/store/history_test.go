@@ -40,7 +40,7 @@ func (s *counterServer) Log(_ context.Context, from, to engine.Rev, _ bool) (rec
 	}
 	for rev := from; rev <= to; rev++ {
 		change := Change{Old: counterAt(rev - 1), New: counterAt(rev)}
-		records = append(records, Record{Commit: engine.Commit{Rev: rev}, Changes: []Change{change}})
+		records = append(records, Record{Rev: rev, Changes: []Change{change}})
 	}
 	return records, nil
 }

@@ -12,7 +12,7 @@ import (
 type stateLog struct{ Backend }
 
 func (stateLog) Log(_ context.Context, from, _ engine.Rev, _ bool) ([]Record, error) {
-	return []Record{{Commit: engine.Commit{Rev: from}, ID: baseAfterRestoreID}}, nil
+	return []Record{{Rev: from, ID: baseAfterRestoreID}}, nil
 }
 
 func TestStateHasNoChanges(t *testing.T) {

@@ -22,13 +22,11 @@ import (
 // newTx returns a transaction that has not begun yet.
 func (s *Store) newTx(ctx context.Context) *tx {
 	return &tx{ctx: ctx, txCore: &txCore{
-		store:  s,
-		reads:  readSet{keys: make(map[string]time.Time)},
-		writes: make(map[string]engine.Entry),
-		laterChanges: laterChanges{
-			snapshotVersions: make(map[string]engine.Entry),
-			endTimes:         make(map[string]time.Time),
-		},
+		store:            s,
+		reads:            readSet{keys: make(map[string]time.Time)},
+		writes:           make(map[string]engine.Entry),
+		snapshotVersions: make(map[string]engine.Entry),
+		endTimes:         make(map[string]time.Time),
 	}}
 }
 

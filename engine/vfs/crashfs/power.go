@@ -3,6 +3,7 @@ package crashfs
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 )
@@ -50,9 +51,7 @@ func (p *point) unplugged(m Model, e Effort, r *rand.Rand, f func(*State) bool) 
 	for _, ino := range dirty[:min(len(dirty), recentFiles)] {
 		for _, c := range variants[ino] {
 			alone := make(map[Ino]content, len(nothing))
-			for other, old := range nothing {
-				alone[other] = old
-			}
+			maps.Copy(alone, nothing)
 			alone[ino] = c
 			only := map[Ino]content{ino: c}
 			if !f(p.state(all, only)) || !f(p.state(all, alone)) || (len(names) > 1 && !f(p.state(none, only))) {

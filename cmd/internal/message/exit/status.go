@@ -176,12 +176,10 @@ func OfProgram(status syscall.WaitStatus) error {
 // CannotRun returns the error for a program that could not be started.
 func CannotRun(name string, err error) error {
 	// Unwrap errors that would repeat the program's name.
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		err = path.Err
 	}
-	var find *exec.Error
-	if errors.As(err, &find) {
+	if find, ok := errors.AsType[*exec.Error](err); ok {
 		err = find.Err
 	}
 	code := NotExecutable

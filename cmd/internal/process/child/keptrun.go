@@ -66,7 +66,7 @@ const noProcess = 0
 func newKeptRun(l *launch, pid int) *keptRun {
 	return &keptRun{
 		launch:      l,
-		tree:        tree{program: pid},
+		program:     pid,
 		began:       time.Now(),
 		sentToGroup: map[syscall.Signal]bool{},
 		terminated:  map[int]time.Time{},

@@ -25,7 +25,7 @@ func TestFitsScreen(t *testing.T) {
 
 // BusyBox reads these letters as options wherever they stand in LESS.
 func TestLessOptionsSuitBusyBox(t *testing.T) {
-	p := pager{Streams: Streams{LookupEnv: func(string) (string, bool) { return "", false }}}
+	p := pager{LookupEnv: func(string) (string, bool) { return "", false }}
 	if options := p.lessOptions(forRows); strings.ContainsAny(options, "MS") {
 		t.Errorf("lessOptions() = %q, want neither M nor S", options)
 	}

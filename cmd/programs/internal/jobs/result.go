@@ -129,7 +129,7 @@ func (w *Worker) commitNow(ctx context.Context, c *claim) error {
 func moveInSteps(record func(moveStep) (receipt, error)) (receipt, error) {
 	copied, err := record(copyOnly)
 	if errors.Is(err, engine.ErrTooLarge) {
-		return receipt{settlement: settlement{fate: keyTooLarge}}, nil
+		return receipt{fate: keyTooLarge}, nil
 	}
 	if err != nil || copied.fate != keyMoved {
 		return copied, err

@@ -3,8 +3,8 @@ package jsonfile
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
-	"strings"
 	"unicode/utf8"
 
 	"kvsh/format"
@@ -97,10 +97,9 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 	isObject := isSplit || m.split(object)
 	if !isObject && !json.Valid(object) {
 		// Let encoding/json describe the syntax error. Its Offset is just past the offending byte.
-		var bad *json.SyntaxError
 		err := json.Unmarshal(object, new(json.RawMessage))
 		at := 0
-		if errors.As(err, &bad) {
+		if bad, ok := errors.AsType[*json.SyntaxError](err); ok {
 			at = max(int(bad.Offset)-1, 0)
 		}
 
@@ -198,19 +197,17 @@ func (m *jsonReader) unquote(quoted []byte) ([]byte, error) {
 	if bytes.IndexByte(quoted, '\\') < 0 {
 		return quoted[1 : len(quoted)-1], nil
 	}
-	var text string
-	if err := json.Unmarshal(quoted, &text); err != nil {
-		return nil, m.In.ErrorAt(0, "bad JSON: "+format.JSONProblem(err))
+
+	text, err := jsontext.AppendUnquote(nil, quoted)
+	if err == nil {
+		return text, nil
 	}
 
-	// Package json silently replaces an unpaired surrogate with U+FFFD, which would change the
-	// user's data. Detect that by counting U+FFFD in the result, and in the input with its escapes.
-	const replacement = "\ufffd"
-	n := strings.Count(text, replacement)
-	if n > 0 && n > bytes.Count(quoted, []byte(replacement))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`)) {
-		return nil, m.In.ErrorAt(0, `an unpaired surrogate (\ud800 to \udfff) is not a valid character`)
+	// Package json would accept an unpaired surrogate, and change the user's data to U+FFFD.
+	if err := json.Unmarshal(quoted, new(string)); err != nil {
+		return nil, m.In.ErrorAt(0, "bad JSON: "+format.JSONProblem(err))
 	}
-	return []byte(text), nil
+	return nil, m.In.ErrorAt(0, `an unpaired surrogate (\ud800 to \udfff) is not a valid character`)
 }
 
 // valueEnd returns the length of the JSON value at the start of text, or 0 if the value is incomplete. It only matches

@@ -22,7 +22,7 @@ func LooksLikeListing(j *codec.Job) bool {
 		return false
 	}
 
-	r := row{dialect: dialect{separator: '\t', backslashes: true}}
+	r := row{separator: '\t', backslashes: true}
 	var previous, reencoded []byte
 	for line := range bytes.Lines(j.In.Window()) {
 		_, isFinal, fault := r.split(line)
