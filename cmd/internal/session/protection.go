@@ -30,18 +30,13 @@ const (
 // An inheritance is what the kvsh processes above this one have put in its environment.
 type inheritance struct {
 	protected string // the value of protectVariable
-	pipeGuard string // the value of pipeVariable
 	isTried   bool   // TryVariable is set
 }
 
 // inheritance reads the environment only once, because every line of a script needs the result.
 func (s *Session) inheritance() *inheritance {
 	if s.inherited == nil {
-		s.inherited = &inheritance{
-			protected: s.Getenv(protectVariable),
-			pipeGuard: s.Getenv(pipeVariable),
-			isTried:   s.Getenv(TryVariable) != "",
-		}
+		s.inherited = &inheritance{protected: s.Getenv(protectVariable), isTried: s.Getenv(TryVariable) != ""}
 	}
 	return s.inherited
 }

@@ -1,3 +1,6 @@
 package shell
 
-var AcceptLineBreaks = (*Runner).acceptLineBreaks
+var (
+	CheckPipeDatabase = (*Runner).checkPipeDatabase
+	AcceptLineBreaks  = (*Runner).acceptLineBreaks
+)

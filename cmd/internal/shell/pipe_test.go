@@ -3,8 +3,12 @@ package shell_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"kvsh/cmd"
+	"kvsh/cmd/internal/shell"
 )
 
 func TestPipeDatabaseDoesNotDependOnSize(t *testing.T) {
@@ -38,6 +42,39 @@ func TestPipeDatabaseDoesNotDependOnSize(t *testing.T) {
 			db, _ := os.ReadFile("db")
 			if got := filepath.Base(strings.TrimSpace(string(db))); got != want {
 				t.Errorf("with %d bytes, the pipe of %q got %q, want %q\n%s", size, line, got, want, out)
+			}
+		}
+	}
+}
+
+func TestPipeFromOtherDatabaseRefusesOnlyUnnamedWrites(t *testing.T) {
+	refused := []string{
+		"xargs kvsh del", "kvsh import", "xargs -I{} kvsh del {}", "kvsh", "kvsh -f -", "kvsh -c 'del a'",
+		`xargs -n1 sh -c 'kvsh del "$0"'`, `while read l; do kvsh $l; done`, "xargs -I{} kvsh ttl {} 1h",
+		"KVSH_DB=t.kv sort | xargs kvsh del", "kvsh t.kv import; kvsh del a", "kvsh lock l -- kvsh del a",
+		"sed 's/^/kvsh del /' | sh", `awk '{system("kvsh del " $1)}'`, "xargs kvsh conflicts --take",
+	}
+	allowed := []string{
+		"xargs kvsh get", "xargs -n1 kvsh ttl", "xargs kvsh conflicts", "sed 's/^/kvsh get /' | sh",
+		"xargs kvsh t.kv del", "xargs kvsh del -d b.kv", "KVSH_DB=t.kv xargs kvsh del",
+		"(export KVSH_DB=t.kv; xargs kvsh del)", `xargs kvsh "$db" del`, `kvsh "$KVSH_DB"`, "kvsh restore - --to c.kv",
+		"xargs kvsh del --dry-run", "kvsh --readonly", "sed 's/^/kvsh del /' > del.sh", "ssh host kvsh import",
+	}
+	s, _ := typeAtPrompt(t, "set a 1")
+	if err := os.Symlink("t.kv", "link.kv"); err != nil {
+		t.Fatal(err)
+	}
+
+	// The check runs nothing.
+	r := &shell.Runner{Tree: cmd.NewRoot}
+	for _, text := range slices.Concat(refused, allowed) {
+		wantsRefusal := slices.Contains(refused, text)
+		if err := shell.CheckPipeDatabase(r, s, text, "b.kv"); (err != nil) != wantsRefusal {
+			t.Errorf("checkPipeDatabase(%q) = %v, want a refusal: %v", text, err, wantsRefusal)
+		}
+		for _, open := range []string{"t.kv", "./t.kv/", "link.kv"} {
+			if err := shell.CheckPipeDatabase(r, s, text, open); err != nil {
+				t.Errorf("checkPipeDatabase(%q, %q) = %v, want nil", text, open, err)
 			}
 		}
 	}

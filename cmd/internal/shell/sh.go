@@ -7,7 +7,7 @@ import (
 )
 
 // These regular expressions approximate the syntax of sh, well enough to find the programs that a
-// line starts. \x60 is a backquote.
+// line starts; see writeSearch. \x60 is a backquote.
 const (
 	shQuoted       = `\\.|'[^']*'|"(?:[^"\\]|\\.)*"` // \c, '…' or "…"
 	shSubstitution = `\$\([^()]*\)|\x60[^\x60]*\x60` // a command in backquotes, or $(…) without nesting
@@ -26,6 +26,9 @@ var (
 // and redirections. A command substitution is a command of its own, and leaves a $ in its word:
 //
 //	sort -u >out | kvsh del "$(cat k)"    [sort -u] [cat k] [kvsh del $]
+//
+// Unlike shCommands, it knows the operators of sh, so it never takes the flag of one program for
+// another's.
 func ShPrograms(text string) (programs [][]string) {
 	var current []string
 	for _, token := range shTokens().FindAllStringSubmatch(text, -1) {

@@ -1,7 +1,6 @@
 package shell
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,15 +15,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// The checks in this file refuse typed text that is valid, but would probably not do what the user
-// meant. The first two examine a whole input before any of it runs, and the others one command:
-//
-//	check               example                      what would happen without it
-//	acceptSemicolons    set dsn host=db;user=ada     half of the value is stored
-//	acceptLineBreaks    --where on a line by itself  the del above it runs without a condition
-//	checkRedirect       list --where age > 30        the output goes to a file named 30
-//	checkSetAfterPipe   get a | cat; set b 1         sh runs the set, and nothing is stored
-//	checkNeedsSh        $ date | kvsh set -i now     the prompt looks for a command named date
+// The checks in this file refuse a typed line that is valid, but would probably not do what the
+// user meant: a ; > or | that belongs to a value, a line break before the flags of a command, or a
+// command that is meant for sh.
 
 // acceptSemicolons reports whether a typed input may run. It prints an error if a semicolon has cut
 // a word or a value, as in set dsn Server=db;Database=shop. It does not show the rest, which may
@@ -163,8 +156,7 @@ func (r *Runner) continuesCommand(s *session.Session, previous, c words.Command)
 	// the user may have meant to ask about that command instead of running it. Commands that store
 	// a value are exempt: a user who has typed the value means to store it.
 	if hasFlag(&line, rest, "help") {
-		isOn := func(flag string) bool { return isSwitchedOn(&start, before, flag) }
-		writes := start.Spec().WritesWith(len(start.Operands), isOn) && !isOn("dry-run")
+		writes := start.Spec().Writes && !onlyPrints(&start, before) && !isSwitchedOn(&start, before, "dry-run")
 		return writes && start.Spec().Operand(1).Kind != cmdline.Value
 	}
 	return true
@@ -264,48 +256,60 @@ func hasFlag(l *cmdline.Line, line []string, names ...string) bool {
 	return false
 }
 
-// isSwitchedOn reports whether a line turns a boolean flag on. If the flag is repeated, the last
-// one counts. args must come from cmdline.FlagsFirst.
-func isSwitchedOn(line *cmdline.Line, args []string, name string) (isOn bool) {
-	for i, word := range args {
-		if line.Roles[i] == cmdline.AsOperand && line.Spec().Literals != cmdline.NoLiterals {
-			// The rest is data, as in set KEY --dry-run.
-			break
-		}
-		if line.Roles[i] != cmdline.AsFlag {
-			continue
-		}
-
-		flag := cmdline.FindFlag(line.Command, word)
-		if flag != nil && flag.Name == name {
-			_, value, _ := strings.Cut(word, "=")
-			isOn, _ = strconv.ParseBool(cmp.Or(value, "true"))
-		}
-	}
-	return isOn
-}
-
-// checkSetAfterPipe returns an error if the text after a | has a set of a key, as in
-// get a | cat; set b 1. All of that text goes to sh, whose own set would succeed and store nothing.
-func checkSetAfterPipe(text string) error {
-	// Text that the prompt cannot split was not written for the prompt.
-	commands, _ := words.Split(nil, text, words.ShellGrammar)
-	for _, c := range commands {
+// checkPipe examines program, the text after a |, all of which goes to sh. It returns an error if a
+// command in it seems to be meant for this prompt, and would silently do something else in sh. That
+// is a set of a key, or a kvsh that names no database while this session has a transaction or a
+// column family, which that kvsh would ignore.
+func checkPipe(s *session.Session, program string) error {
+	hasState := s.DB.InTx() || s.Settings.Family != ""
+	for _, line := range shCommands(program) {
 		// The set of sh is usually followed by an option, as in set -e.
-		line := c.Texts(nil)
 		setsKey := line[0] == "set" && len(line) > 1 && !strings.HasPrefix(line[1], "-")
 		if setsKey {
 			return exit.Usagef(`"set" after | would be run by sh; nothing was done`).
 				WithHint("put it on a line of its own")
 		}
 
-		if c.Redirect == words.ToPipe {
-			if err := checkSetAfterPipe(c.Target); err != nil {
-				return err
-			}
+		if hasState && runsKvshWithoutDatabase(line) {
+			const text = "kvsh after | would ignore this shell's transaction and column family; nothing was done"
+			return exit.Usagef(text).WithHint("to run it anyway, name its database after kvsh")
 		}
 	}
 	return nil
+}
+
+// runsKvshWithoutDatabase reports whether a command of sh has the word kvsh, and no database after
+// it.
+func runsKvshWithoutDatabase(line []string) bool {
+	at := slices.Index(line, "kvsh")
+	return at >= 0 && !namesDatabase(line[at+1:])
+}
+
+// namesDatabase reports whether the arguments of kvsh start with a database.
+func namesDatabase(args []string) bool {
+	if len(args) == 0 {
+		return false
+	}
+	isDBFlag := strings.HasPrefix(args[0], "-d") || strings.HasPrefix(args[0], "--db")
+	return session.NamesDatabase(args[0]) || isDBFlag
+}
+
+// shCommands returns the words of the commands in a line of sh, as far as kvsh's own grammar can
+// tell.
+func shCommands(text string) [][]string {
+	commands, err := words.Split(nil, text, words.ShellGrammar)
+	if err != nil {
+		return [][]string{append([]string{"sh"}, strings.Fields(text)...)}
+	}
+
+	var lines [][]string
+	for _, c := range commands {
+		lines = append(lines, c.Texts(nil))
+		if c.Redirect == words.ToPipe {
+			lines = append(lines, shCommands(c.Target)...)
+		}
+	}
+	return lines
 }
 
 // checkNeedsSh returns an error for a command that was written for sh and that only sh can run,

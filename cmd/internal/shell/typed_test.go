@@ -42,17 +42,18 @@ func typeAtPrompt(t *testing.T, lines string) (*session.Session, string) {
 
 func TestPromptRefusesLikelyMistakes(t *testing.T) {
 	for lines, want := range map[string]string{
-		"list -w age > 30":       `list -w "age > 30"`,
-		"list -w age >=30":       `list -w "age >= 30"`,
-		"set k a >> b":           `set k "a >> b"`,
-		".open b.kv > f":         ".open prints no data for >",
-		"set k a;b":              "';' is not followed by a command",
-		"set k a; charset=utf-8": "';' is not followed by a command",
-		"set k 'a';b":            "unknown command",
-		"list | set k v":         `"set" after | would be run by sh`,
-		"kvsh -c count":          `start it with "!kvsh"`,
-		"$ true":                 `start it with "!true"`,
-		"true > f":               `start it with "!true"`,
+		"list -w age > 30":        `list -w "age > 30"`,
+		"list -w age >=30":        `list -w "age >= 30"`,
+		"set k a >> b":            `set k "a >> b"`,
+		".open b.kv > f":          ".open prints no data for >",
+		"set k a;b":               "';' is not followed by a command",
+		"set k a; charset=utf-8":  "';' is not followed by a command",
+		"set k 'a';b":             "unknown command",
+		"list | set k v":          `"set" after | would be run by sh`,
+		"begin\nlist | echo kvsh": "would ignore this shell's transaction",
+		"kvsh -c count":           `start it with "!kvsh"`,
+		"$ true":                  `start it with "!true"`,
+		"true > f":                `start it with "!true"`,
 	} {
 		if _, got := typeAtPrompt(t, lines); !strings.Contains(got, want) {
 			t.Errorf("%q printed %q, want %q", lines, got, want)
