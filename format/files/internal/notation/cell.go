@@ -36,7 +36,10 @@ func IsDate(cell []byte) bool {
 //	USD5        5, although an import would leave it alone as a possible code
 //	5%          none
 func PlainNumbers(cell []byte) (numbers [][]byte) {
-	cell = withoutCurrencyNames(bytes.TrimSpace(cell))
+	cell = bytes.TrimSpace(cell)
+	if !IsAmount(cell) {
+		cell = withoutCurrencyNames(cell)
+	}
 	if !hasDigit(cell) || bytes.Contains(cell, []byte(percent)) {
 		return nil
 	}

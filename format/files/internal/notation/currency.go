@@ -2,6 +2,7 @@ package notation
 
 import (
 	"bytes"
+	"strings"
 	"unicode"
 	"unicode/utf8"
 )
@@ -25,13 +26,16 @@ func isCurrency(word []byte) bool {
 	return isShort && bytes.ContainsFunc(word, isSymbol) && !bytes.ContainsFunc(word, isOther)
 }
 
-// withoutCurrencyNames removes the name of a currency, such as USD or Rs., from each end of a cell.
+// withoutCurrencyNames removes the name of a currency from each end of a cell, as in USD5, $5 USD or
+// $5 (USD).
 func withoutCurrencyNames(cell []byte) []byte {
-	isInName := func(r rune) bool { return unicode.IsLetter(r) || r == '.' }
-	if rest := bytes.TrimLeftFunc(cell, isInName); isCurrency(cell[:len(cell)-len(rest)]) {
+	if rest := bytes.TrimLeftFunc(cell, unicode.IsLetter); isCurrency(cell[:len(cell)-len(rest)]) {
 		cell = rest
 	}
-	if rest := bytes.TrimRightFunc(cell, isInName); isCurrency(cell[len(rest):]) {
+
+	const around = "(-)"
+	isInSuffix := func(r rune) bool { return unicode.IsLetter(r) || strings.ContainsRune(around, r) }
+	if rest := bytes.TrimRightFunc(cell, isInSuffix); isCurrency(bytes.Trim(cell[len(rest):], around)) {
 		cell = rest
 	}
 	return bytes.TrimSpace(cell)
