@@ -1,6 +1,7 @@
 package files_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -72,6 +73,30 @@ func TestSuggestedKeyMayBeANumber(t *testing.T) {
 		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{})
 		if got := filetest.Ways(err); got != want {
 			t.Errorf("import of %s suggests %s, want %s", file, got, want)
+		}
+	}
+}
+
+// A hint must not lead to an import in which records replace each other.
+func TestSuggestedKeyDoesNotRepeat(t *testing.T) {
+	const first, second = `{"account_id":"A","transaction_id":"t1"}`, `{"account_id":"A","transaction_id":"t2"}`
+	longTable := "order_id,item\n"
+	for i := range 1000 {
+		longTable += fmt.Sprintf("%d,tea\n", i)
+	}
+
+	for file, want := range map[string]string{
+		first + "\n" + second + "\n":                        "--key transaction_id | --number",
+		"[" + first + ",\n" + second + "]":                  "--key transaction_id | --number",
+		`{"total":2,"data":[` + first + "," + second + "]}": "--key transaction_id | --number | --format jsonmap",
+		`[{"id":1,"item":"tea"},{"id":1,"item":"jam"}]`:     "--number",
+		`[{"id":{"S":"u1"}},{"id":{"S":"u1"}}]`:             "--number",
+		longTable:                                           "--key order_id | --number",
+		longTable + "1,jam\n":                               "--number",
+	} {
+		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{})
+		if got := filetest.Ways(err); got != want {
+			t.Errorf("import of %.80q suggests %s, want %s", file, got, want)
 		}
 	}
 }

@@ -81,6 +81,16 @@ func TestLiveRefusalDoesNotWait(t *testing.T) {
 	}
 }
 
+// The few lines that have arrived cannot show that a field is unique.
+func TestLiveRefusalSuggestsNumbersFirst(t *testing.T) {
+	line := `{"id":1}` + "\n"
+	in := &trickle{pieces: []string{line + `{"id":2}` + "\n", line}}
+	_, err := filetest.Imported(t, in, files.ImportOptions{Format: files.JSONL, IsLive: true})
+	if got, want := filetest.Ways(err), "--number | --key id"; got != want {
+		t.Errorf("the import suggests %q, want %q", got, want)
+	}
+}
+
 // However a live input is divided, it gives the records and the error that it gives as a file.
 func TestPausesChangeNoRecord(t *testing.T) {
 	const lines = `{"key":"a","value":"1"}` + "\n" + `{"key":"b","value":{"n":[12345]}}` + "\n"

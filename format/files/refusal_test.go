@@ -30,3 +30,16 @@ func TestErrorTextInFeedGetsNoKey(t *testing.T) {
 		}
 	}
 }
+
+// Keys are stored in the clear, so no suggestion may make a key of what could be the secret.
+func TestSecretImportSuggestsNoKeyColumn(t *testing.T) {
+	for _, file := range []string{
+		"pin,user\n4711,bob\n1234,\n",
+		`[{"user":"bob","password":"hunter2"},{"password":"hunter3"}]`,
+	} {
+		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Secret: true, Key: "user"})
+		if got := filetest.Ways(err); got != "--number" {
+			t.Errorf("import of %q = %v with %q, want only --number", file, err, got)
+		}
+	}
+}

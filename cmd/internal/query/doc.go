@@ -39,7 +39,7 @@
 //     keys (parallel.go). The result is the same as on one core.
 //  5. The Judge in advice/problems.go turns the tree and the observations into problems, each with a
 //     verdict. Here, advice/doubts.go adds the note "like is case-sensitive". For a field that no
-//     value has, advice/field_names.go asks field_search.go to look for a similar name.
+//     value has, advice/field_names.go asks field_search.go to look for a near miss.
 //  6. warn.go carries out the verdicts. It fails the command, or prints the notes after the answer.
 //
 // # How to add a check

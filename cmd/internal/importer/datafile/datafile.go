@@ -193,8 +193,7 @@ func convertAnyWay(ctx context.Context, path string, o Options) (*importer.Snaps
 		return convertInput(ctx, o.plainImport(path), o)
 	}
 
-	// With MayNumber, a table without a key fails with ErrNoKey, and no time is spent on suggesting
-	// flags.
+	// With MayNumber, a table without a key fails with ErrNoKey.
 	read := o.plainImport(path)
 	read.MayNumber = o.Key == "" && !o.NeedsKey
 	snapshot, err := convertFile(ctx, read)

@@ -1,6 +1,7 @@
 package jsonfile
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -47,7 +48,7 @@ func (m *jsonReader) missingFieldOfWrapper(list recordList, want string, isOnly 
 
 	// Do not suggest a key field that the wrapper has too, because the wrapper would then be
 	// imported as the only record.
-	suggestions := slices.DeleteFunc(m.fieldSuggestions(list.first, want), func(s codec.Suggestion) bool {
+	suggestions := slices.DeleteFunc(m.suggestionsFor(list.first, list.array[len("["):], want), func(s codec.Suggestion) bool {
 		return selectsKey(s) && slices.Contains(wrapperFields, suggestedKey(s))
 	})
 	e := m.NoFieldError(recordFields, want, suggestions)
@@ -134,10 +135,61 @@ func (m *jsonReader) hasID() bool {
 	return slices.ContainsFunc(m.members, func(f member) bool { return codec.IsIDName(f.name) && f.isScalar() })
 }
 
-// fieldSuggestions is like Options.KeySuggestions, for the members of an object. It suggests neither
-// a null as the key, nor an object or a list, whose JSON text would become the key. If an object
-// only wraps a scalar, it suggests the path to the scalar instead.
+// fieldSuggestions is suggestionsFor with the objects in the window as the sample.
 func (m *jsonReader) fieldSuggestions(members []member, want string) []codec.Suggestion {
+	return m.suggestionsFor(members, m.In.Window(), want)
+}
+
+// suggestionsFor returns the suggestions for an object that lacks the field want. It offers no
+// field as the key whose value repeats in sample, which is the text of several such objects.
+func (m *jsonReader) suggestionsFor(members []member, sample []byte, want string) []codec.Suggestion {
+	suggestions := m.candidateSuggestions(members, want)
+
+	var paths []string
+	for _, s := range suggestions {
+		if selectsKey(s) && !slices.Contains(paths, suggestedKey(s)) {
+			paths = append(paths, suggestedKey(s))
+		}
+	}
+	repeats := repeatingFields(sample, paths)
+	return slices.DeleteFunc(suggestions, func(s codec.Suggestion) bool { return selectsKey(s) && repeats[suggestedKey(s)] })
+}
+
+// repeatingFields returns the paths that have the same value in two objects of a sample. The
+// objects are separated by commas or white space. Only the start of a large sample is read.
+func repeatingFields(sample []byte, paths []string) map[string]bool {
+	// Without a leading dot, the names key and value would not stand for members.
+	dotted := make([]string, len(paths))
+	for i, path := range paths {
+		dotted[i] = "." + path
+	}
+	fields := field.NewSet(dotted...)
+
+	type cell struct{ path, text string }
+	isSeen, repeats := map[cell]bool{}, map[string]bool{}
+	sample = sample[:min(len(sample), codec.ReadSize)]
+	for {
+		sample = bytes.TrimLeft(sample, ", \t\r\n")
+		n := valueEnd(sample)
+		if n == 0 {
+			return repeats
+		}
+
+		for i, v := range fields.Find("", sample[:n]) {
+			c := cell{paths[i], string(v.Text())}
+			if isSeen[c] {
+				repeats[c.path] = true
+			}
+			isSeen[c] = v.Kind != field.Missing
+		}
+		sample = sample[n:]
+	}
+}
+
+// candidateSuggestions is like Options.KeySuggestions, for the members of an object. It suggests
+// neither a null as the key, nor an object or a list, whose JSON text would become the key. If an
+// object only wraps a scalar, it suggests the path to the scalar instead.
+func (m *jsonReader) candidateSuggestions(members []member, want string) []codec.Suggestion {
 	// keyPaths has the argument of --key for each member that could be the key.
 	keyPaths := map[string]string{}
 	for _, f := range members {

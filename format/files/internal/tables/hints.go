@@ -87,8 +87,13 @@ func (t *Reader) rowNamesSuggestion() codec.Suggestion {
 		Convert: fmt.Sprintf("awk 'NR == %d { $0 = %s $0 } 1' %%s", headerLine, literal),
 		Flags:   t.explicitHeaderFlags(),
 	}
-	if !t.Opt.SelectsFields() {
-		// An import of keys and values would leave out the new column.
+
+	// An import of keys and values would leave out the new column.
+	switch {
+	case t.Opt.SelectsFields():
+	case slices.Contains(t.header.names, "key"):
+		s.Flags = append(s.Flags, "--key", "key")
+	default:
 		s.Flags = append(s.Flags, "--number")
 	}
 	return s

@@ -1,8 +1,10 @@
 package tables
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -45,11 +47,13 @@ func (t *Reader) otherKeySuggestions() []codec.Suggestion {
 // shows to be unfit. Each suggestion begins with the --header flags that keep the current choice of
 // header.
 func (t *Reader) keySuggestions(names []string, want string) []codec.Suggestion {
-	if t.header.isAbsent() {
-		// The default names key and value apply only if no flag selects fields.
-		names = slices.Clone(names)
-		for i := range names {
-			names[i] = numberedColumn(i)
+	// The default names key and value apply only if no flag selects fields.
+	if slices.Equal(names, []string{"key", "value"}) {
+		switch {
+		case t.header.isAbsent():
+			names = []string{numberedColumn(0), numberedColumn(1)}
+		case len(t.header.names) == len(names):
+			names = []string{cmp.Or(t.header.names[0], numberedColumn(0)), cmp.Or(t.header.names[1], numberedColumn(1))}
 		}
 	}
 
@@ -63,21 +67,28 @@ func (t *Reader) keySuggestions(names []string, want string) []codec.Suggestion 
 	return suggestions
 }
 
-// unfitKeys returns the names of the columns that have an empty or a repeated cell in the first rows
-// of the window. The window may begin with the header, so a cell that could be a name is ignored.
+// unfitKeys returns the names of the columns that have an empty or a repeated cell in the window,
+// which is the buffered input. It may begin with the header, whose cells do not count.
 func (t *Reader) unfitKeys(names []string) map[string]bool {
 	if len(names) == 1 {
 		// A list of keys loses nothing by a repeat.
 		return nil
 	}
 
+	// The window may end within a row, whose last cell would seem shorter than it is.
+	sample := t.In.Window()
+	if !t.In.EOF {
+		sample = sample[:bytes.LastIndexByte(sample, '\n')+1]
+	}
+
 	type cell struct{ column, text string }
 	isSeen, isUnfit := map[cell]bool{}, map[string]bool{}
-	for fields := range t.sampleRows(0) {
+	mayBeHeader := !t.header.isAbsent()
+	for fields := range t.rowsIn(sample, math.MaxInt) {
 		for i, field := range fields[:min(len(fields), len(names))] {
 			c := cell{names[i], string(field)}
-			mayBeName := cmp.Or(c.text, numberedColumn(i)) == c.column
-			if mayBeName || isBlank(fields) {
+			isName := mayBeHeader && cmp.Or(c.text, numberedColumn(i)) == c.column
+			if isName || isBlank(fields) {
 				continue
 			}
 			if c.text == "" || isSeen[c] {
@@ -85,6 +96,7 @@ func (t *Reader) unfitKeys(names []string) map[string]bool {
 			}
 			isSeen[c] = true
 		}
+		mayBeHeader = false
 	}
 	return isUnfit
 }

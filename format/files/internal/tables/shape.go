@@ -119,7 +119,7 @@ type columnShapes struct {
 // sampleShapes returns the shapes in each column of the row at offset at in the window, and the
 // first cell of that row.
 func (t *Reader) sampleShapes(at int) (shapes []columnShapes, firstCell string) {
-	for fields := range t.sampleRows(at) {
+	for fields := range t.rowsIn(t.In.Window()[at:], SampleRows) {
 		isTop := shapes == nil
 		if isTop {
 			shapes = make([]columnShapes, len(fields))
@@ -137,13 +137,12 @@ func (t *Reader) sampleShapes(at int) (shapes []columnShapes, firstCell string) 
 	return shapes, firstCell
 }
 
-// sampleRows yields the fields of up to SampleRows rows, from offset at in the window. It stops at
-// a malformed row. The fields are valid only until the next iteration.
-func (t *Reader) sampleRows(at int) iter.Seq[[][]byte] {
+// rowsIn yields the fields of up to limit rows of text. It stops at a malformed row. The fields are
+// valid only until the next iteration.
+func (t *Reader) rowsIn(text []byte, limit int) iter.Seq[[][]byte] {
 	return func(yield func([][]byte) bool) {
 		r := row{dialect: t.dialect}
-		text := t.In.Window()[at:]
-		for rows := 0; rows < SampleRows && len(text) > 0; rows++ {
+		for rows := 0; rows < limit && len(text) > 0; rows++ {
 			n, _, fault := r.split(text)
 			if fault != nil || !yield(r.fields) {
 				return
