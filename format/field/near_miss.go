@@ -35,6 +35,28 @@ func IsNearMiss(typed, existing string) bool {
 	})
 }
 
+// IsOneLetterApart reports whether two names differ by one letter that IsNearMiss does not count,
+// because it is replaced, or is the first or the last. That describes totel and total, but also
+// failed and mailed, so only strict mode acts on it. Digits and short names are left out as above.
+func IsOneLetterApart(typed, existing string) bool {
+	a, b := []rune(strings.ToLower(typed)), []rune(strings.ToLower(existing))
+	areShortWords := len(a) == minTypoLength && len(b) == minTypoLength // as in cost and host
+	if areShortWords || max(len(a), len(b)) < minTypoLength {
+		return false
+	}
+
+	// Remove what the names have in common at both ends.
+	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+
+	isLetter := func(r rune) bool { return unicode.IsLetter(r) || r == '_' }
+	return len(a) <= 1 && len(b) <= 1 && slices.ContainsFunc(slices.Concat(a, b), isLetter)
+}
+
 // joinWords removes the separators between the words of a name.
 func joinWords(name string) string {
 	isSeparator := func(r rune) bool { return r == '_' || r == '-' || r == ' ' }
