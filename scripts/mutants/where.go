@@ -135,7 +135,7 @@ var refusalMutants = []mutant{
 	},
 	{
 		name: "where: misplaced versions fail", promise: "a query is right, or fails", file: "cmd/internal/show/listing/order_warnings.go",
-		old: `hasOwnOrder := f.hasVersion || `, new: `hasOwnOrder := `,
+		old: `isQuantity := f.hasVersion || `, new: `isQuantity := `,
 		tests: "^TestScripts$/^figures$",
 	},
 	{

@@ -63,9 +63,10 @@ func SkippedAccident(key string) Problem {
 	}
 }
 
-// selectedEmptyFields returns a problem if a test has selected an empty field that SQL would leave
-// out. That concerns only a negation that suggests SQL, such as age<>30 but not a lone age!=30, and
-// only if nothing in the conditions shows that the user has thought of empty fields.
+// selectedEmptyFields returns a problem if a negation has selected keys whose field is empty. In
+// SQL, age<>30 would leave them out. The scan counts such keys (SelectedEmpty) only for spellings
+// that come from SQL, so a lone age!=30 has no problem. Nor is there one if another test shows that
+// the user has thought of empty fields, as "age is null" does.
 func (j *Judge) selectedEmptyFields(test *syntax.Test) []Problem {
 	seen := j.seen(test)
 	if seen.SelectedEmpty == 0 || j.LacksField(test) || testsForEmpty(j.Tree, test.Field) {
@@ -82,7 +83,8 @@ func (j *Judge) selectedEmptyFields(test *syntax.Test) []Problem {
 	without, with := fmt.Sprintf("(%s and %s is not null)", text, name), withEmptyFields(test, seen)
 	p.Hint = "to leave them out, replace this test with " + without + "; to select them, with " + with
 
-	// A command that is refused gets both lines, if the test is the whole argument of its flag.
+	// del and edit will be refused, so offer them commands to paste. A command can only replace a
+	// whole argument of -w.
 	if j.ChangesKeys && slices.Contains(j.Tree.Arguments, test.Text) {
 		p.Hint = "to leave out the empty fields"
 		p.Commands = []notice.Command{
@@ -115,33 +117,50 @@ func withEmptyFields(test *syntax.Test, seen *eval.TestObservations) string {
 	return either
 }
 
-// HasAlwaysTrue reports whether the conditions have an "or" of two negations of which every value
-// passes at least one.
+// HasAlwaysTrue reports whether the conditions have an "or" that every value passes, such as
+// status!=open or status!=paid.
 func (j *Judge) HasAlwaysTrue() bool { return len(j.alwaysTrue(&j.Tree.Formula)) > 0 }
 
-// alwaysTrue returns a problem for each such "or" in f. It compares each negation with the first
-// negation of the same field. If no value can equal an operand of both, none can fail both.
+// alwaysTrue returns a problem for each "or" within f that every value passes.
 func (j *Judge) alwaysTrue(f *syntax.Formula) (all []Problem) {
-	firstByField := map[string]*syntax.Test{}
 	for i := range f.Parts {
 		all = append(all, j.alwaysTrue(&f.Parts[i])...)
-		test := f.Parts[i].Test
-		if !f.IsOr || test == nil || !negatesSingleValues(test, j.seen(test)) {
+	}
+	if !f.IsOr {
+		return all
+	}
+
+	first, second, ok := j.disjointNegations(f.Parts)
+	if !ok {
+		return all
+	}
+	return append(all, Problem{
+		Test:    second,
+		Text:    quote.Bare(first.Text+" or "+second.Text) + ": this is true for every value",
+		Hint:    "to leave out both, join the tests with and, or write 'FIELD not in a,b'",
+		Verdict: Fail,
+	})
+}
+
+// disjointNegations looks among parts for two negations of one field that exclude different values.
+// status!=open rejects only "open", which status!=paid accepts, so each value passes one of them.
+// It compares each negation only with the first negation of the same field.
+func (j *Judge) disjointNegations(parts []syntax.Formula) (first, second *syntax.Test, ok bool) {
+	firstByField := map[string]*syntax.Test{}
+	for _, part := range parts {
+		test := part.Test
+		if test == nil || !negatesSingleValues(test, j.seen(test)) {
 			continue
 		}
 
-		first := firstByField[test.Field]
-		if first == nil {
+		earlier, isRepeated := firstByField[test.Field]
+		if !isRepeated {
 			firstByField[test.Field] = test
-		} else if !mayShareValue(first, test) {
-			return append(all, Problem{
-				Test: test,
-				Text: quote.Bare(first.Text+" or "+test.Text) + ": this is true for every value",
-				Hint: "to leave out both, join the tests with and, or write 'FIELD not in a,b'",
-			})
+		} else if !mayShareValue(earlier, test) {
+			return earlier, test, true
 		}
 	}
-	return all
+	return nil, nil, false
 }
 
 // negatesSingleValues reports whether a test is != or "not in" with a short list, and its field has
@@ -164,7 +183,9 @@ func mayOverlap(x, y *syntax.Term) bool {
 		return true
 	}
 	// A time such as 2026-11 stands for a range, and the empty operand also matches null.
-	if class := x.Operand.Class(); class == y.Operand.Class() && (class == field.TimeClass || class == field.EmptyClass) {
+	class := x.Operand.Class()
+	matchesSeveralValues := class == field.TimeClass || class == field.EmptyClass
+	if matchesSeveralValues && class == y.Operand.Class() {
 		return true
 	}
 	isEqual, _ := x.Operand.Equal(field.Parse([]byte(y.Text)))

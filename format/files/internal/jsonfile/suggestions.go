@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -19,6 +20,9 @@ import (
 //     describe the fields of those records, not the fields of the wrapper.
 //   - An object that may be an empty page of an import with --delete gets no suggestion for its
 //     key; see mayWrapEmptyList in feed.go.
+//
+// For the objects {"user_id":1,"order_id":7} and {"user_id":1,"order_id":8}, keySuggestions lists
+// --key user_id, --key order_id and --number. withoutRepeatingKeys then removes the first.
 
 // missingField returns the error for the current object, which lacks the key or value field want.
 // isOnly is true if the file contains nothing but this object.
@@ -46,11 +50,12 @@ func (m *jsonReader) mayBeFirstWrapper() bool {
 func (m *jsonReader) missingFieldOfWrapper(list recordList, want string, isOnly bool) *codec.InputError {
 	wrapperFields, recordFields := namesOf(m.members), namesOf(list.first)
 
+	records := bytes.TrimPrefix(list.array, []byte("["))
+	suggestions := withoutRepeatingKeys(m.keySuggestions(list.first, want), records)
+
 	// Do not suggest a key field that the wrapper has too, because the wrapper would then be
 	// imported as the only record.
-	suggestions := slices.DeleteFunc(m.suggestionsFor(list.first, list.array[len("["):], want), func(s codec.Suggestion) bool {
-		return selectsKey(s) && slices.Contains(wrapperFields, suggestedKey(s))
-	})
+	suggestions = withoutKeys(suggestions, wrapperFields)
 	e := m.NoFieldError(recordFields, want, suggestions)
 
 	where := "the records are in the field " + list.quotedPath()
@@ -60,7 +65,8 @@ func (m *jsonReader) missingFieldOfWrapper(list recordList, want string, isOnly 
 		e.Reason = where + ": " + e.Reason
 	}
 
-	// In a file with several objects, --number would number the wrappers, not the records.
+	// In a file with several objects, --number would number the wrappers, not the records. So keep
+	// only the keys for the records, and add the ways to import the wrappers themselves.
 	if !isOnly {
 		e.Suggestions = slices.DeleteFunc(e.Suggestions, func(s codec.Suggestion) bool { return !selectsKey(s) })
 		codec.Suggest(e, m.fieldSuggestions(m.members, want)...)
@@ -135,29 +141,34 @@ func (m *jsonReader) hasID() bool {
 	return slices.ContainsFunc(m.members, func(f member) bool { return codec.IsIDName(f.name) && f.isScalar() })
 }
 
-// fieldSuggestions is suggestionsFor with the objects in the window as the sample.
+// fieldSuggestions returns the ways to import an object at the start of the buffered input, which
+// has these members and lacks the field want.
 func (m *jsonReader) fieldSuggestions(members []member, want string) []codec.Suggestion {
-	return m.suggestionsFor(members, m.In.Window(), want)
+	return withoutRepeatingKeys(m.keySuggestions(members, want), m.In.Window())
 }
 
-// suggestionsFor returns the suggestions for an object that lacks the field want. It offers no
-// field as the key whose value repeats in sample, which is the text of several such objects.
-func (m *jsonReader) suggestionsFor(members []member, sample []byte, want string) []codec.Suggestion {
-	suggestions := m.candidateSuggestions(members, want)
-
+// withoutRepeatingKeys removes the suggestions whose key has the same value in two objects of a
+// sample. With such a key, one record would replace the other.
+func withoutRepeatingKeys(suggestions []codec.Suggestion, sample []byte) []codec.Suggestion {
 	var paths []string
 	for _, s := range suggestions {
 		if selectsKey(s) && !slices.Contains(paths, suggestedKey(s)) {
 			paths = append(paths, suggestedKey(s))
 		}
 	}
-	repeats := repeatingFields(sample, paths)
-	return slices.DeleteFunc(suggestions, func(s codec.Suggestion) bool { return selectsKey(s) && repeats[suggestedKey(s)] })
+	return withoutKeys(suggestions, repeatingFields(sample, paths))
+}
+
+// withoutKeys removes the suggestions that would make one of the given fields the key.
+func withoutKeys(suggestions []codec.Suggestion, fields []string) []codec.Suggestion {
+	return slices.DeleteFunc(suggestions, func(s codec.Suggestion) bool {
+		return selectsKey(s) && slices.Contains(fields, suggestedKey(s))
+	})
 }
 
 // repeatingFields returns the paths that have the same value in two objects of a sample. The
 // objects are separated by commas or white space. Only the start of a large sample is read.
-func repeatingFields(sample []byte, paths []string) map[string]bool {
+func repeatingFields(sample []byte, paths []string) []string {
 	// Without a leading dot, the names key and value would not stand for members.
 	dotted := make([]string, len(paths))
 	for i, path := range paths {
@@ -172,7 +183,7 @@ func repeatingFields(sample []byte, paths []string) map[string]bool {
 		sample = bytes.TrimLeft(sample, ", \t\r\n")
 		n := valueEnd(sample)
 		if n == 0 {
-			return repeats
+			return slices.Collect(maps.Keys(repeats))
 		}
 
 		for i, v := range fields.Find("", sample[:n]) {
@@ -186,10 +197,10 @@ func repeatingFields(sample []byte, paths []string) map[string]bool {
 	}
 }
 
-// candidateSuggestions is like Options.KeySuggestions, for the members of an object. It suggests
-// neither a null as the key, nor an object or a list, whose JSON text would become the key. If an
-// object only wraps a scalar, it suggests the path to the scalar instead.
-func (m *jsonReader) candidateSuggestions(members []member, want string) []codec.Suggestion {
+// keySuggestions is like Options.KeySuggestions, for the members of an object. It suggests neither
+// a null as the key, nor an object or a list, whose JSON text would become the key. If an object
+// only wraps a scalar, it suggests the path to the scalar instead.
+func (m *jsonReader) keySuggestions(members []member, want string) []codec.Suggestion {
 	// keyPaths has the argument of --key for each member that could be the key.
 	keyPaths := map[string]string{}
 	for _, f := range members {
@@ -224,7 +235,7 @@ func (m *jsonReader) candidateSuggestions(members []member, want string) []codec
 	if want == m.Opt.Value || m.Opt.Secret {
 		return suggestions
 	}
-	beforeNumber := slices.IndexFunc(suggestions, codec.NumbersRecords)
+	beforeNumber := slices.IndexFunc(suggestions, codec.NumbersRecords) // It is offered for any missing key.
 	return slices.Insert(suggestions, beforeNumber, m.nestedKeySuggestions(members)...)
 }
 
