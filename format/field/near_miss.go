@@ -37,8 +37,12 @@ func IsNearMiss(typed, existing string) bool {
 
 // IsOneLetterApart reports whether two names differ by one letter that IsNearMiss does not count,
 // because it is replaced, or is the first or the last. That describes totel and total, but also
-// failed and mailed, so only strict mode acts on it. Digits and short names are left out as above.
+// failed and mailed, so only strict mode refuses it. It leaves out short names, and addr1 beside
+// addr2.
 func IsOneLetterApart(typed, existing string) bool {
+	if strings.HasPrefix(typed, ".") {
+		return false // The dot says that the name is no typo.
+	}
 	a, b := []rune(strings.ToLower(typed)), []rune(strings.ToLower(existing))
 	areShortWords := len(a) == minTypoLength && len(b) == minTypoLength // as in cost and host
 	if areShortWords || max(len(a), len(b)) < minTypoLength {

@@ -53,7 +53,7 @@ func TestIsNearMiss(t *testing.T) {
 func TestIsOneLetterApart(t *testing.T) {
 	for want, pairs := range map[bool][][2]string{
 		true:  {{"totel", "total"}, {"Failed", "mailed"}, {"error", "errors"}, {"tag", "tags"}, {"ids", "_ids"}, {"annee", "année"}},
-		false: {{"total", "total"}, {"ip", "id"}, {"cost", "host"}, {"addr1", "addr2"}, {"phone2", "phone"}, {".total", "total"}, {"state", "status"}},
+		false: {{"total", "total"}, {"ip", "id"}, {"cost", "host"}, {"addr1", "addr2"}, {"phone2", "phone"}, {".total", "total"}, {".mail", "email"}, {"state", "status"}},
 	} {
 		for _, pair := range pairs {
 			if got := IsOneLetterApart(pair[0], pair[1]); got != want {

@@ -92,7 +92,11 @@ func TestSuggestedKeyDoesNotRepeat(t *testing.T) {
 		`[{"id":1,"item":"tea"},{"id":1,"item":"jam"}]`:     "--number",
 		`[{"id":{"S":"u1"}},{"id":{"S":"u1"}}]`:             "--number",
 		longTable:                                           "--key order_id | --number",
-		longTable + "1,jam\n":                               "--number",
+		`[{"id":1}][{"id":1}]`:                              "--number",
+		"id,n\n1,a\nid,n\n2,b\nid,n\n3,c\n":                 "--key id | --number",
+		"key,user_id\na,1\nb,1\n,2\n":                       "--number",
+		`{"key":"a","value":1,"user_id":1} {"key":"b","value":1,"user_id":1} {"value":1,"user_id":2}`: "--number",
+		longTable + "1,jam\n": "--number",
 	} {
 		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{})
 		if got := filetest.Ways(err); got != want {

@@ -101,11 +101,7 @@ func (r *keyedObject) isLike(object *keylessObject) bool {
 // really mix pages and records, so it only reports that this is a guess.
 func (m *jsonReader) admitBesideRecord(object *keylessObject) error {
 	if m.firstKeyed.isLike(object) {
-		// Suggest other key fields. If object came earlier, only its field names are left. But a
-		// usable key must be in the current object too, so take the members that both have.
-		isUnshared := func(f member) bool { return !slices.Contains(object.fields, f.name) }
-		shared := slices.DeleteFunc(slices.Clone(m.members), isUnshared)
-		return codec.Suggest(object.missingKey, m.fieldSuggestions(shared, m.Opt.KeyName())...)
+		return codec.Suggest(object.missingKey, codec.Suggestion{Text: "number the records", Flags: []string{"--number"}})
 	}
 	m.Report.Guess("objects without the key taken for pages of records")
 	return nil

@@ -35,7 +35,7 @@ func TestKeylessRecordGetsSuggestions(t *testing.T) {
 	const keyless, keyed = `{"name":"a","items":[{"id":7}]}` + "\n", `{"id":1,"sku":"q","name":"b","items":[]}` + "\n"
 	for _, file := range []string{keyless + keyed, keyed + keyless} {
 		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Key: "id"})
-		if got, want := filetest.Ways(err), "--number | --key name"; got != want {
+		if got, want := filetest.Ways(err), "--number"; got != want {
 			t.Errorf("import of %q = %v with %s, want %s", file, err, got, want)
 		}
 	}

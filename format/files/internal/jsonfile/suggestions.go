@@ -50,8 +50,7 @@ func (m *jsonReader) mayBeFirstWrapper() bool {
 func (m *jsonReader) missingFieldOfWrapper(list recordList, want string, isOnly bool) *codec.InputError {
 	wrapperFields, recordFields := namesOf(m.members), namesOf(list.first)
 
-	records := bytes.TrimPrefix(list.array, []byte("["))
-	suggestions := withoutRepeatingKeys(m.keySuggestions(list.first, want), records)
+	suggestions := withoutRepeatingKeys(m.keySuggestions(list.first, want), list.array)
 
 	// Do not suggest a key field that the wrapper has too, because the wrapper would then be
 	// imported as the only record.
@@ -147,16 +146,27 @@ func (m *jsonReader) fieldSuggestions(members []member, want string) []codec.Sug
 	return withoutRepeatingKeys(m.keySuggestions(members, want), m.In.Window())
 }
 
+// maxSampledKeys limits the time that a very wide object takes. Only one key is shown in the end.
+const maxSampledKeys = 16
+
 // withoutRepeatingKeys removes the suggestions whose key has the same value in two objects of a
-// sample. With such a key, one record would replace the other.
+// sample. With such a key, one record would replace the other. It also removes the keys beyond
+// maxSampledKeys, which it does not check.
 func withoutRepeatingKeys(suggestions []codec.Suggestion, sample []byte) []codec.Suggestion {
+	var kept []codec.Suggestion
 	var paths []string
 	for _, s := range suggestions {
-		if selectsKey(s) && !slices.Contains(paths, suggestedKey(s)) {
+		switch {
+		case !selectsKey(s):
+			kept = append(kept, s)
+		case len(paths) < maxSampledKeys:
+			kept = append(kept, s)
 			paths = append(paths, suggestedKey(s))
 		}
 	}
-	return withoutKeys(suggestions, repeatingFields(sample, paths))
+
+	slices.Sort(paths)
+	return withoutKeys(kept, repeatingFields(sample, slices.Compact(paths)))
 }
 
 // withoutKeys removes the suggestions that would make one of the given fields the key.
@@ -167,7 +177,7 @@ func withoutKeys(suggestions []codec.Suggestion, fields []string) []codec.Sugges
 }
 
 // repeatingFields returns the paths that have the same value in two objects of a sample. The
-// objects are separated by commas or white space. Only the start of a large sample is read.
+// objects may be elements of arrays. Only the start of a large sample is read.
 func repeatingFields(sample []byte, paths []string) []string {
 	// Without a leading dot, the names key and value would not stand for members.
 	dotted := make([]string, len(paths))
@@ -180,7 +190,7 @@ func repeatingFields(sample []byte, paths []string) []string {
 	isSeen, repeats := map[cell]bool{}, map[string]bool{}
 	sample = sample[:min(len(sample), codec.ReadSize)]
 	for {
-		sample = bytes.TrimLeft(sample, ", \t\r\n")
+		sample = bytes.TrimLeft(sample, "[], \t\r\n")
 		n := valueEnd(sample)
 		if n == 0 {
 			return slices.Collect(maps.Keys(repeats))

@@ -2,7 +2,8 @@ package notation
 
 import (
 	"bytes"
-	"strings"
+	"regexp"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 )
@@ -26,17 +27,17 @@ func isCurrency(word []byte) bool {
 	return isShort && bytes.ContainsFunc(word, isSymbol) && !bytes.ContainsFunc(word, isOther)
 }
 
-// withoutCurrencyNames removes the name of a currency from each end of a cell, as in USD5, $5 USD or
-// $5 (USD).
-func withoutCurrencyNames(cell []byte) []byte {
-	if rest := bytes.TrimLeftFunc(cell, unicode.IsLetter); isCurrency(cell[:len(cell)-len(rest)]) {
-		cell = rest
-	}
+// currencyWord matches a word with the punctuation that a currency may have, as in Rs. and (USD).
+var currencyWord = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\(\pL+\)|\pL+\.?`)
+})
 
-	const around = "(-)"
-	isInSuffix := func(r rune) bool { return unicode.IsLetter(r) || strings.ContainsRune(around, r) }
-	if rest := bytes.TrimRightFunc(cell, isInSuffix); isCurrency(bytes.Trim(cell[len(rest):], around)) {
-		cell = rest
-	}
-	return bytes.TrimSpace(cell)
+// withoutCurrencyNames removes the names of currencies from a cell such as USD5 or $5 (USD).
+func withoutCurrencyNames(cell []byte) []byte {
+	return bytes.TrimSpace(currencyWord().ReplaceAllFunc(cell, func(word []byte) []byte {
+		if isCurrency(bytes.Trim(word, "()")) {
+			return nil
+		}
+		return word
+	}))
 }

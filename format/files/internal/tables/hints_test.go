@@ -22,7 +22,7 @@ func TestHintsForWideRows(t *testing.T) {
 		{"a\tb\nx\t1\t2\ny\t3\t4\n", numbered, addTab},
 		{"a\tb\nx\t1\t2\ny\t3\t\n", numbered, addTab},
 		{"key\tvalue\nx\t1\t2\ny\t3\t4\n", files.ImportOptions{Name: "t.tsv"}, addTab + " --key key"},
-		{"Name,Phone\nbob,1\nal,2,x\n", files.ImportOptions{Header: "1"}, "--ragged --number | --ragged --key Name"},
+		{"Name,Phone\nbob,1\nal,2,x\n", files.ImportOptions{Header: "1"}, "--ragged --number"},
 		{"bob,x\n,y\n", files.ImportOptions{Header: "no", Key: "column1"}, "--header no --number"},
 		{"a\tb\nx\t1\t2\ny\t3\n", numbered, "--ragged"},
 		{"\"a\",\"b\"\n\"x\",1,2\n\"y\",3,4\n", files.ImportOptions{Number: true}, `awk 'NR == 1 { $0 = "\"\"," $0 } 1' %s --header 1`},

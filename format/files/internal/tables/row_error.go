@@ -68,7 +68,7 @@ func (t *Reader) keySuggestions(names []string, want string) []codec.Suggestion 
 }
 
 // unfitKeys returns the names of the columns that have an empty or a repeated cell in the window,
-// which is the buffered input. It may begin with the header, whose cells do not count.
+// which is the buffered input. It may hold the header, even several times, whose cells do not count.
 func (t *Reader) unfitKeys(names []string) map[string]bool {
 	if len(names) == 1 {
 		// A list of keys loses nothing by a repeat.
@@ -83,11 +83,10 @@ func (t *Reader) unfitKeys(names []string) map[string]bool {
 
 	type cell struct{ column, text string }
 	isSeen, isUnfit := map[cell]bool{}, map[string]bool{}
-	mayBeHeader := !t.header.isAbsent()
 	for fields := range t.rowsIn(sample, math.MaxInt) {
 		for i, field := range fields[:min(len(fields), len(names))] {
 			c := cell{names[i], string(field)}
-			isName := mayBeHeader && cmp.Or(c.text, numberedColumn(i)) == c.column
+			isName := !t.header.isAbsent() && cmp.Or(c.text, numberedColumn(i)) == c.column
 			if isName || isBlank(fields) {
 				continue
 			}
@@ -96,7 +95,6 @@ func (t *Reader) unfitKeys(names []string) map[string]bool {
 			}
 			isSeen[c] = true
 		}
-		mayBeHeader = false
 	}
 	return isUnfit
 }
