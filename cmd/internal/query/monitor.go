@@ -157,8 +157,8 @@ func (m *Monitor) Warn(ctx context.Context) {
 // mistake or is optional.
 func (m *Monitor) examineUnseenField(ctx context.Context, test *syntax.Test) {
 	p := advice.Diagnose(m.judge.UnseenField(test), m.sel.stored(ctx, m.s))
-	if p.Verdict == advice.Fail {
-		raise(m.s, p)
+	if p.Verdict == advice.Fail || p.IsLooseTypo {
+		m.s.Tell(applyVerdict(m.s, p)...)
 
 		// One message will do for a field that is tested twice, as in "n>1 and n<9".
 		for _, other := range m.judge.Tree.Tests {
