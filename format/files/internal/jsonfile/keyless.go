@@ -101,7 +101,7 @@ func (r *keyedObject) isLike(object *keylessObject) bool {
 // really mix pages and records, so it only reports that this is a guess.
 func (m *jsonReader) admitBesideRecord(object *keylessObject) error {
 	if m.firstKeyed.isLike(object) {
-		return codec.Suggest(object.missingKey, codec.Suggestion{Text: "number the records", Flags: []string{"--number"}})
+		return codec.Suggest(object.missingKey, codec.NumberSuggestion())
 	}
 	m.Report.Guess("objects without the key taken for pages of records")
 	return nil

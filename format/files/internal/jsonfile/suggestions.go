@@ -179,7 +179,7 @@ func withoutKeys(suggestions []codec.Suggestion, fields []string) []codec.Sugges
 // repeatingFields returns the paths that have the same value in two objects of a sample. The
 // objects may be elements of arrays. Only the start of a large sample is read.
 func repeatingFields(sample []byte, paths []string) []string {
-	// Without a leading dot, the names key and value would not stand for members.
+	// To a field.Set, "key" means the key of an entry, and ".key" a member of that name.
 	dotted := make([]string, len(paths))
 	for i, path := range paths {
 		dotted[i] = "." + path
@@ -197,11 +197,14 @@ func repeatingFields(sample []byte, paths []string) []string {
 		}
 
 		for i, v := range fields.Find("", sample[:n]) {
+			if v.Kind == field.Missing {
+				continue
+			}
 			c := cell{paths[i], string(v.Text())}
 			if isSeen[c] {
 				repeats[c.path] = true
 			}
-			isSeen[c] = v.Kind != field.Missing
+			isSeen[c] = true
 		}
 		sample = sample[n:]
 	}

@@ -111,7 +111,7 @@ func (t *Reader) setColumns(names ...string) error {
 		case needsUTF8 && !utf8.ValidString(name):
 			return t.In.EncodingError()
 		case cols.isTaken[name] && mustBeUnique(name, t.Opt):
-			return t.In.LineError("two columns are named "+format.QuoteStart([]byte(name)), numberSuggestion())
+			return t.In.LineError("two columns are named "+format.QuoteStart([]byte(name)), codec.NumberSuggestion())
 		case name == "":
 			cols.addUnnamed()
 		default:

@@ -187,7 +187,7 @@ func (t *Reader) refuseCandidate(c candidate, search *headerSearch) error {
 
 	e := t.missingColumnError()
 	if t.Opt.Number {
-		e = t.In.LineError("this line looks like a record, not like a header", numberSuggestion())
+		e = t.In.LineError("this line looks like a record, not like a header", codec.NumberSuggestion())
 	}
 	if c.isLast && t.Opt.IsFeed {
 		// As a header, the line would leave no records, so --delete would delete every key.
@@ -245,10 +245,6 @@ func (t *Reader) noHeaderSuggestions(width int) []codec.Suggestion {
 		Text:  text + ", and name the field that is the key",
 		Flags: []string{"--header", "no", "--key", numberedColumn(0)},
 	})
-}
-
-func numberSuggestion() codec.Suggestion {
-	return codec.Suggestion{Text: "number the records", Flags: []string{"--number"}}
 }
 
 // columnWords are the last words of common column names.
