@@ -32,6 +32,7 @@ const (
 	tooEarly               // file has the earliest intact state; other, if any, is damaged and may be earlier
 	datedInFuture          // --latest would take file
 	savedByStandIn         // --latest would take file; other is the last snapshot of the lost database
+	savedBeside            // --latest would take file; other is from this host and path, and the two ran side by side
 	mayBeUnreadable        // file may be the newest, but is encrypted or cannot be opened
 	mayBeDamaged           // file is damaged, and may be newer than other
 

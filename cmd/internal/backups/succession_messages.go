@@ -119,3 +119,12 @@ func (o *Request) latestIsOfStandIn(newest, lost Backup) error {
 		notice.Run(o.Command(newest.Path)...).WithLabel(notice.Indent+"or go on with the new one"))
 	return refusal
 }
+
+// latestIsOfOtherCopy returns the refusal of restore --latest, which would take newest, the snapshot
+// of a copy that has run beside the requested database. own is the last snapshot of that database.
+func (o *Request) latestIsOfOtherCopy(newest, own Backup) error {
+	refusal := exit.Refusedf("the latest snapshot, %s, is of a copy that has run elsewhere, side by side with this database", newest.Path)
+	refusal.Hint = notice.Note("restore the last snapshot from this host and path", notice.Run(o.Command(own.Path)...),
+		notice.Run(o.Command(newest.Path)...).WithLabel(notice.Indent+"or go on with the other copy"))
+	return refusal
+}
