@@ -3,6 +3,7 @@ package manifest
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"kvsh/engine"
 )
@@ -34,17 +35,41 @@ func (m *Manifest) AddDiscarded(after, before engine.Stamp) {
 	m.Set(settingDiscarded, strings.Join(words, " "))
 }
 
+// discarded yields the two stamps of each restore.
+func (m *Manifest) discarded(yield func(after, before engine.Stamp) bool) {
+	for word := range strings.FieldsSeq(m.Setting(settingDiscarded, "")) {
+		var after, before engine.Stamp
+		if _, err := fmt.Sscanf(word, discardedFormat, &after, &before); err == nil && !yield(after, before) {
+			return
+		}
+	}
+}
+
 // HasDiscarded reports whether a restore is known to have left the commit with the given stamp out
 // of a database.
 func (m *Manifest) HasDiscarded(stamp engine.Stamp) bool {
-	for word := range strings.FieldsSeq(m.Setting(settingDiscarded, "")) {
-		var after, before engine.Stamp
-		if _, err := fmt.Sscanf(word, discardedFormat, &after, &before); err != nil {
-			continue
-		}
+	for after, before := range m.discarded {
 		if after < stamp && stamp < before {
 			return true
 		}
 	}
 	return false
+}
+
+// TrimBefore returns the time up to which the history is older than keep at the time now. History
+// does not age between the last commit of a snapshot and its restore. These pauses are not added
+// up, or a database that is restored every day would keep its history for ever.
+func (m *Manifest) TrimBefore(now time.Time, keep time.Duration) time.Time {
+	limit := now.Add(-keep)
+	earliest := limit
+	for saved, restored := range m.discarded {
+		if !limit.Before(restored.Time()) {
+			continue
+		}
+		sinceRestore := max(now.Sub(restored.Time()), 0)
+		if paused := saved.Time().Add(sinceRestore - keep); paused.Before(earliest) {
+			earliest = paused
+		}
+	}
+	return earliest
 }
