@@ -32,6 +32,9 @@ func checkLaws(t *testing.T, server string) {
 	dbconn.OpenURL = openWithStoppedClock
 	defer func() { dbconn.OpenURL = nil }()
 	lawtest.Check(t, lawtest.Options{Program: cmd.Run, Sessions: 2, Server: server})
+	t.Run("restores", func(t *testing.T) {
+		lawtest.CheckRestores(t, lawtest.Options{Program: cmd.Run, Sessions: 3, Server: server})
+	})
 	t.Run("strict", func(t *testing.T) {
 		lawtest.CheckStrict(t, lawtest.Options{Program: cmd.Run, Sessions: 3, Server: server})
 	})

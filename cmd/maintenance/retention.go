@@ -169,5 +169,13 @@ func (r retention) countOld(ctx context.Context, store dbconn.Reader) (int64, er
 			count++
 		}
 	}
-	return count, nil
+
+	err = store.View(ctx, func(tx engine.Tx) error {
+		forks, err := history.Forks(tx, first, last)
+		for _, fork := range forks {
+			count -= int64(fork.Skipped)
+		}
+		return err
+	})
+	return count, err
 }

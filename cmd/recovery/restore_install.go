@@ -4,14 +4,17 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/message/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine/backup"
 	"kvsh/engine/ospath"
+	"kvsh/engine/setting"
 	"kvsh/format"
 
 	"golang.org/x/sys/unix"
@@ -27,9 +30,6 @@ type installJob struct {
 	session *session.Session
 	request *backups.Request
 	source  backups.Source
-
-	// isFromDatabase means that the source is a directory or a server, and not a snapshot.
-	isFromDatabase bool
 
 	// endProgress removes the progress display, which must happen before the report.
 	endProgress func()
@@ -56,13 +56,36 @@ func (j installJob) run(ctx context.Context, target string) error {
 		return nil
 	}
 
-	options := backup.Options{OnNotice: j.session.NoticesOf(target), Wait: j.session.Settings.EngineWait()}
+	options := backup.Options{
+		OnNotice: j.session.NoticesOf(target),
+		Wait:     j.session.Settings.EngineWait(),
+		IsMove:   isMove(ctx, j.source, j.request),
+	}
 	if user, ok := ownerOfRestored(target, j.source.Backup); ok {
 		return restoreForUser(ctx, user, j.source, target, options, install)
 	}
 	return withSnapshot(ctx, j.source, unpackDirectory(target), func(snapshot string) error {
 		return install(snapshot, "", target, options)
 	})
+}
+
+// isDatabase reports whether a source is a directory or a server, and not a snapshot.
+func isDatabase(source backups.Source) bool {
+	return dbpath.IsURL(source.Path) || dbpath.IsDatabase(source.Path)
+}
+
+// isMove reports whether a restore takes the newest state of a live database, and so leaves no
+// commit behind whose revision it would have to skip. A replica may lack the last commits.
+func isMove(ctx context.Context, source backups.Source, request *backups.Request) bool {
+	if !isDatabase(source) || !request.At.IsNow() {
+		return false
+	}
+	if source.DB == nil {
+		return true
+	}
+	settings, err := source.DB.Settings(ctx)
+	isReplica := slices.ContainsFunc(settings, func(s setting.Setting) bool { return s.Name == setting.Replica && s.Value == "on" })
+	return err == nil && !isReplica
 }
 
 // unpackDirectory returns the directory in which a restore to target normally keeps the temporary
@@ -141,7 +164,7 @@ func (j installJob) noteHistoryLeftBehind(result *installation, path string) {
 	case hasArrived || j.request.History || j.request.NoHistory:
 	case backups.HasHistory(result.info) || backups.HasHistory(j.source.Info):
 		j.session.Note(replaceLeavesHistory(j.source, j.request, path))
-	case j.isFromDatabase:
+	case isDatabase(j.source):
 		j.session.Note("the restored database starts without history; to get it, restore with --history to a new directory")
 	}
 }

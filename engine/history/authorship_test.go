@@ -14,7 +14,7 @@ func TestAuthorship(t *testing.T) {
 	const first, n = 77, 100_001
 	r := search.Rand(t)
 	want := make([]string, first+n+2*revsPerBlock)
-	a := authorship{first: first}
+	a := make(authorship)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for rev := engine.Rev(first); rev < first+n; rev++ {

@@ -1,12 +1,13 @@
 // Package history works with the past states of a store. [Undo] reverts transactions, [Diff]
 // compares two states, and [Hash] identifies one. They work with the interfaces [Store] and [Tx],
 // wherever the data is. A store or its transactions can have more methods, which this package and
-// others use: see [Loader], [Comparer], [Lister], [Reader] and [WriteLister].
+// others use: see [Loader], [Comparer], [Lister], [Reader], [WriteLister] and [ForkLister].
 //
-// Commits are numbered from 1. That number is the revision, and the commit's timestamp is its
-// stamp. Each write or delete of a key adds a version of the key. The state at a revision consists
-// of the newest version of each key up to that revision. A store may discard old history, and a
-// read of a state that it no longer keeps fails with engine.ErrHistoryGone.
+// Commits are numbered from 1, and only a restore skips numbers. That number is the revision, and
+// the commit's timestamp is its stamp. Each write or delete of a key adds a version of the key. The
+// state at a revision consists of the newest version of each key up to that revision. A store may
+// discard old history, and a read of a state that it no longer keeps fails with
+// engine.ErrHistoryGone.
 //
 // Only the names that docs/go.md and the examples show are stable.
 package history
@@ -69,7 +70,8 @@ type Tx interface {
 // A Loader is a Store that can commit any number of writes, on the condition that nobody has
 // committed since the state from which they were computed.
 type Loader interface {
-	// LoadWith must honor IfNewest. If such a load commits, its revision is the one after IfNewest.
+	// LoadWith must honor IfNewest. If such a load commits, its revision is the one after IfNewest,
+	// unless a fork precedes it.
 	engine.Loader
 
 	// LoadsAnySize is a marker method. A store on a server also has LoadWith, but it limits the size

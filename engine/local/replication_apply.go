@@ -120,7 +120,7 @@ func (a *applier) applyHash(ctx context.Context, hash []byte) error {
 // applyRecord handles a part that holds a transaction, or a piece of one. It then commits the
 // batch, unless the batch has room and more input is waiting.
 func (a *applier) applyRecord(ctx context.Context, kind byte, content []byte, goal engine.Rev) error {
-	if err := a.addPart(kind, content); err != nil {
+	if err := a.addPart(ctx, kind, content); err != nil {
 		return a.commitAndFail(ctx, err)
 	}
 
@@ -133,7 +133,7 @@ func (a *applier) applyRecord(ctx context.Context, kind byte, content []byte, go
 }
 
 // addPart adds a transaction to the batch, or a part of a large transaction to a.largeTx.
-func (a *applier) addPart(kind byte, content []byte) error {
+func (a *applier) addPart(ctx context.Context, kind byte, content []byte) error {
 	record, err := a.stream.parseRecord(kind, content)
 	if err != nil {
 		return err
@@ -145,6 +145,13 @@ func (a *applier) addPart(kind byte, content []byte) error {
 		return nil
 	case record.Rev == a.newest:
 		return a.checkSameCommit()
+	}
+
+	// A fork can only begin a commit group.
+	if record.Skipped > 0 {
+		if err := a.commitBatch(ctx); err != nil {
+			return err
+		}
 	}
 
 	// partMore means that more pieces follow. Such a transaction may not fit in memory.
@@ -252,10 +259,16 @@ func (a *applier) addBatchTo(group *commitGroup) (hasIngested bool, err error) {
 		case tx.Rev <= group.rev:
 			// Another Receive has written this transaction.
 			continue
-		case tx.Rev > group.rev+1:
+		case tx.Previous() != group.rev:
 			return false, ErrStream
 		}
 
+		if tx.Skipped > 0 {
+			if err := group.addFork(a.db, tx.Record); err != nil {
+				return false, err
+			}
+			continue
+		}
 		if tx.table != nil {
 			hasIngested = true
 			tx.ops, err = ingest(tx.table)

@@ -99,7 +99,7 @@ func (r *streamReader) parseRecord(kind byte, content []byte) (rec log.Record, e
 	if kind != partMore && kind != partRecord {
 		return rec, ErrStream
 	}
-	if err := rec.Parse(content); err != nil || rec.Rev != r.last.rev+1 {
+	if err := rec.Parse(content); err != nil || rec.Previous() != r.last.rev {
 		return rec, ErrStream
 	}
 	if kind == partRecord {

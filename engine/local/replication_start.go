@@ -122,6 +122,9 @@ func (s *sender) skipExpiring(ctx context.Context, base *view.Base, newest engin
 	// Near the size limit, history is removed at any age. Near means that growing by a quarter
 	// would exceed the limit.
 	eighth := first + (newest-first)/8
+	if commit, err := s.db.commitAt(base, eighth); err == nil && commit.Skips(eighth) {
+		eighth = commit.Previous()
+	}
 	excess, err := s.db.excessHistory(base, base.Man.HistoryBytes/4)
 	if err == nil && excess > 0 {
 		return eighth
@@ -151,6 +154,10 @@ func (s *sender) startBeyondGaps(base *view.Base, gaps []engine.Gap, after, rece
 	if beyond == after {
 		return after
 	}
+	lastInGaps := beyond - 1
+	if commit, err := s.db.commitAt(base, beyond); err == nil && commit.Skips(beyond) {
+		beyond = commit.Rev
+	}
 
 	// Warn only if the receiver answers. In a one-way pipe the copy may exist already, and every
 	// run would warn.
@@ -168,7 +175,7 @@ func (s *sender) startBeyondGaps(base *view.Base, gaps []engine.Gap, after, rece
 	// continue.
 	next, err := s.db.commitID(base, beyond)
 	if err == nil && next.origin == s.db.identity.Copy {
-		return beyond - 1
+		return lastInGaps
 	}
 	return beyond
 }

@@ -10,6 +10,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/disk/log"
 	"kvsh/engine/disk/manifest"
+	"kvsh/engine/history"
 	"kvsh/engine/internal/unpack"
 	"kvsh/engine/vfs"
 )
@@ -241,7 +242,7 @@ func (w *logWriter) addFrames(frames []byte) error {
 // addLost adds a replacement for each lost record up to and including revision last.
 func (w *logWriter) addLost(last engine.Rev) error {
 	for w.at.Rev < last {
-		r, err := w.replacement(w.at.Rev + 1)
+		r, err := w.replacement(w.at.Rev+1, last)
 		if err != nil {
 			return err
 		}
@@ -252,9 +253,15 @@ func (w *logWriter) addLost(last engine.Rev) error {
 	return nil
 }
 
-// replacement returns the record of revision rev from a snapshot, or else a placeholder. The calls
+// replacement returns a record for revision rev, in a hole of the log that ends with revision last.
+// That is a fork that MANIFEST lists, a record from a snapshot, or else a placeholder. The calls
 // must be in the order of the revisions.
-func (w *logWriter) replacement(rev engine.Rev) (*log.Record, error) {
+func (w *logWriter) replacement(rev, last engine.Rev) (*log.Record, error) {
+	if forkRev, ok := w.db.man.ForkAfter(rev - 1); ok && forkRev <= last {
+		r := log.RecordOf(history.ForkCommit(rev-1, forkRev, w.stampOf(forkRev)), w.db.man.Ident.Copy)
+		return &r, nil
+	}
+
 	for len(w.pendingRanges) > 0 && w.pendingRanges[0].last < rev {
 		w.pendingRanges = w.pendingRanges[1:]
 	}
@@ -262,14 +269,26 @@ func (w *logWriter) replacement(rev engine.Rev) (*log.Record, error) {
 		return w.readers[w.pendingRanges[0].snapshot].SkipTo(rev)
 	}
 
-	// The placeholder gets the real stamp if that is known, and otherwise the earliest possible
-	// one.
-	r := &log.Record{Rev: rev, Stamp: w.at.Stamp + 1, Prev: w.at.Sum, Author: []byte("kvsh repair"), Message: []byte("lost")}
-	i := slices.IndexFunc(w.realCommits, func(p log.Position) bool { return p.Rev == rev })
-	if i >= 0 {
-		r.Stamp = max(r.Stamp, w.realCommits[i].Stamp)
+	r := &log.Record{Rev: rev, Prev: w.at.Sum, Author: []byte("kvsh repair"), Message: []byte("lost")}
+	if len(w.pendingRanges) > 0 {
+		last = min(last, w.pendingRanges[0].first-1)
 	}
+	if mayHideFork := last-w.at.Rev >= engine.MinFork; mayHideFork {
+		// The hole may span billions of revisions, so one placeholder stands for all of them.
+		r.Rev, r.Skipped = last, last-rev
+	}
+	r.Stamp = w.stampOf(r.Rev)
 	return r, nil
+}
+
+// stampOf returns the stamp for the next record, which is lost and has the revision rev. That is
+// the real stamp if it is known, and otherwise the earliest possible one.
+func (w *logWriter) stampOf(rev engine.Rev) engine.Stamp {
+	stamp := w.at.Stamp + 1
+	if i := slices.IndexFunc(w.realCommits, func(p log.Position) bool { return p.Rev == rev }); i >= 0 {
+		stamp = max(stamp, w.realCommits[i].Stamp)
+	}
+	return stamp
 }
 
 // add writes a record, and links it to the previous record by storing that record's checksum in it.
@@ -283,5 +302,5 @@ func (w *logWriter) add(r log.Record) error {
 	w.encoded = r.AppendTo(w.encoded[:0])
 	sum := binary.LittleEndian.Uint32(w.encoded[len(w.encoded)-checksumSize:])
 	w.at = log.Position{Rev: r.Rev, Sum: sum, NoSum: r.Count == 0, Stamp: r.Stamp}
-	return w.out.Add(r.Rev, w.encoded)
+	return w.out.Add(&r, w.encoded)
 }

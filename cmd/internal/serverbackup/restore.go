@@ -44,8 +44,8 @@ import (
 // the snapshot. Of the settings, it gets only history.keep, which a refill never shortens.
 //
 // If withHistory is set, the database gets every state in the snapshot, or the error is a
-// transfer.ErrPartialHistory.
-func Restore(ctx context.Context, snapshot string, server remote.Backups, url string, withHistory bool) (backup.Info, error) {
+// transfer.ErrPartialHistory. isMove is as in backup.Options, and counts only with the history.
+func Restore(ctx context.Context, snapshot string, server remote.Backups, url string, withHistory, isMove bool) (backup.Info, error) {
 	info, err := verifyUnmapped(ctx, snapshot)
 	if err != nil {
 		return info, err
@@ -62,9 +62,16 @@ func Restore(ctx context.Context, snapshot string, server remote.Backups, url st
 		}
 		defer t.Release()
 
+		// A move keeps the fork that an earlier restore has planned.
+		man := snapshotfile.ManifestOf(&t.Info)
+		if !isMove {
+			man.PlanFork(time.Now())
+		}
+		fork, _ := man.ForkAfter(info.Rev)
+
 		r := serverRestore{
-			server: server, path: snapshot, info: info, reader: transfer.NewReader(t, withHistory),
-			keep:     snapshotfile.ManifestOf(&t.Info).Setting(setting.Keep, setting.DefaultKeep),
+			server: server, path: snapshot, info: info, reader: transfer.NewReader(t, withHistory), fork: fork,
+			keep:     man.Setting(setting.Keep, setting.DefaultKeep),
 			identity: restoredIdentity(ctx, &t.Info, server, url),
 		}
 		defer r.reader.Close()
@@ -96,8 +103,9 @@ type serverRestore struct {
 	path     string // of the snapshot
 	info     backup.Info
 	reader   *transfer.Reader
-	keep     string // the setting history.keep in the snapshot
-	identity string // the text of the serverid.Identity that the database gets
+	fork     engine.Rev // as in transfer.Image
+	keep     string     // the setting history.keep in the snapshot
+	identity string     // the text of the serverid.Identity that the database gets
 }
 
 // create restores into a new database.
@@ -116,7 +124,7 @@ func (r *serverRestore) create(ctx context.Context, withHistory bool) error {
 // image describes the new database. It reads no keys yet: the server calls image.Newest to get the
 // keys, and then image.Log, if that is set, to get the commits.
 func (r *serverRestore) image(ctx context.Context, withHistory bool) (image *transfer.Image, err error) {
-	image = &transfer.Image{Rev: r.info.Rev, Stamp: r.info.Stamp, Keep: r.keep, Identity: r.identity}
+	image = &transfer.Image{Rev: r.info.Rev, Stamp: r.info.Stamp, Fork: r.fork, Keep: r.keep, Identity: r.identity}
 	if !withHistory {
 		isWanted := liveUserKeysAnd(history.SyncFamily, history.ConflictFamily)
 		image.Newest = func(put putEntry) error { return r.copyKeys(ctx, isWanted, put) }

@@ -18,13 +18,20 @@ type HistoryWriter struct {
 	first   engine.Rev // the revision of its first record, which names the file
 }
 
-// Add appends the encoded record of a revision. It copies the bytes.
-func (w *HistoryWriter) Add(rev engine.Rev, encoded []byte) error {
+// Add appends a record, whose encoding it copies. A fork gets a segment of its own.
+func (w *HistoryWriter) Add(r *Record, encoded []byte) error {
+	isFork := r.Skipped > 0
+	if isFork {
+		if err := w.EndSegment(); err != nil {
+			return err
+		}
+	}
+
 	if len(w.segment) == 0 {
-		w.first = rev
+		w.first = r.Previous() + 1
 	}
 	w.segment = AppendFrame(w.segment, encoded)
-	if len(w.segment) < SegmentSize {
+	if len(w.segment) < SegmentSize && !isFork {
 		return nil
 	}
 	return w.EndSegment()

@@ -20,7 +20,7 @@ import (
 //	0       2     magic: 'k' 'v'
 //	2       1     version: 1
 //	3       1     flags: bit 0, every record before this one was known to be
-//	              durable when this one was written; the others are zero
+//	              durable when this one was written; bit 1, a fork; the others are zero
 //	4       8     revision, from 1; also the index of the entry in tidwall/wal
 //	12      8     stamp: hybrid logical clock, see Stamp
 //	20      8     origin: the copy of the database that first made the change
@@ -35,6 +35,9 @@ import (
 //	              was lost or forgotten
 //	39+a+m  -     the operations, one after the other
 //	end-4   4     CRC-32 (IEEE) of every byte before this field
+//
+// A fork (see engine.ForkAfter) has no operations. In their place it has 8 bytes with the number of
+// revisions that it skips.
 //
 // An operation writes a key. The operations of a record are sorted by the bytes of the family,
 // then of the key. No key occurs twice:
@@ -76,6 +79,8 @@ const (
 	minOpSize     = 5   // the smallest operation: a delete of a 1-byte key in the default family
 
 	FlagAllDurable = 1 << 0 // every earlier record was durable when this one was written
+	flagFork       = 1 << 1 // set in the file if Record.Skipped is not 0
+	skippedSize    = 8      // bytes in the body of a fork
 )
 
 // The offsets of the fields in the header of a record.
@@ -117,6 +122,7 @@ type Operation struct {
 type Record struct {
 	Flags   byte // FlagAllDurable or 0
 	Rev     engine.Rev
+	Skipped engine.Rev // how many revisions before Rev are unused; 0 except in a fork
 	Stamp   engine.Stamp
 	Origin  uint64 // the copy of the database that first made the change
 	Prev    uint32 // checksum of the previous record; 0 if not known
@@ -135,6 +141,15 @@ type Record struct {
 // DurableBefore reports whether every earlier record was durable when this one
 // was written.
 func (r *Record) DurableBefore() bool { return r.Flags&FlagAllDurable != 0 }
+
+// RecordOf returns the record of a commit without its operations and its link to the previous
+// record.
+func RecordOf(c engine.Commit, origin uint64) Record {
+	return Record{Rev: c.Rev, Skipped: c.Skipped, Stamp: c.Stamp, Origin: origin, Author: []byte(c.Author), Message: []byte(c.Message)}
+}
+
+// Previous returns the revision of the record before r, as engine.Commit.Previous does.
+func (r *Record) Previous() engine.Rev { return r.Rev - 1 - r.Skipped }
 
 // OpSize returns how many bytes an operation takes in a record. family, key and value are lengths
 // in bytes. The constants are the total size of the operation's fixed-width fields.
@@ -185,8 +200,12 @@ func (r *Record) Encode() (data []byte, sum uint32) {
 // appendHeader appends everything that comes before the operations.
 func (r *Record) appendHeader(dst []byte, count int) []byte {
 	le := binary.LittleEndian
+	flags := r.Flags
+	if r.Skipped > 0 {
+		flags |= flagFork
+	}
 	dst = append(dst, recordMagic...)
-	dst = append(dst, recordVersion, r.Flags)
+	dst = append(dst, recordVersion, flags)
 	dst = le.AppendUint64(dst, uint64(r.Rev))
 	dst = le.AppendUint64(dst, uint64(r.Stamp))
 	dst = le.AppendUint64(dst, r.Origin)
@@ -195,7 +214,11 @@ func (r *Record) appendHeader(dst []byte, count int) []byte {
 	dst = le.AppendUint16(dst, uint16(len(r.Message)))
 	dst = append(dst, r.Author...)
 	dst = append(dst, r.Message...)
-	return le.AppendUint32(dst, uint32(count))
+	dst = le.AppendUint32(dst, uint32(count))
+	if r.Skipped > 0 {
+		dst = le.AppendUint64(dst, uint64(r.Skipped))
+	}
+	return dst
 }
 
 // AppendOperation appends the encoding of one operation.
@@ -251,11 +274,11 @@ func (r *Record) Parse(data []byte) error {
 	if sum := crc32.ChecksumIEEE(data[:end]); sum != r.Sum {
 		return fmt.Errorf("checksum mismatch: want %08x, have %08x", r.Sum, sum)
 	}
-	if data[2] != recordVersion || data[3]&^FlagAllDurable != 0 {
+	if data[2] != recordVersion || data[3]&^(FlagAllDurable|flagFork) != 0 {
 		return errNewerRecord
 	}
 
-	r.Flags = data[3]
+	r.Flags = data[3] &^ flagFork
 	r.Rev = engine.Rev(le.Uint64(data[recordRevAt:]))
 	r.Stamp = engine.Stamp(le.Uint64(data[recordStampAt:]))
 	r.Origin = le.Uint64(data[recordOriginAt:])
@@ -275,6 +298,23 @@ func (r *Record) Parse(data []byte) error {
 	}
 	r.Count = int(n)
 	r.Size = len(data)
+
+	r.Skipped = 0
+	if data[3]&flagFork != 0 {
+		return r.parseFork()
+	}
+	return nil
+}
+
+// parseFork moves the body of a fork to r.Skipped.
+func (r *Record) parseFork() error {
+	if r.Count != 0 || len(r.Body) != skippedSize {
+		return errors.New("a fork has operations")
+	}
+	r.Skipped, r.Body = engine.Rev(binary.LittleEndian.Uint64(r.Body)), nil
+	if r.Skipped == 0 || r.Skipped >= r.Rev {
+		return fmt.Errorf("a fork of revision %d cannot skip %d revisions", r.Rev, r.Skipped)
+	}
 	return nil
 }
 

@@ -10,9 +10,9 @@ import (
 )
 
 // The log is a series of files called segments, each named after the revision of its first record.
-// A scan checks that the records form one chain: revisions are consecutive, and each record holds
-// the checksum of its predecessor. segmentScanner (in segment.go) checks the records of one file,
-// and a Scanner joins the files.
+// A scan checks that the records form one chain: each record names the revision of its predecessor
+// (Record.Previous), and holds its checksum. segmentScanner (in segment.go) checks the records of
+// one file, and a Scanner joins the files.
 //
 // Typically a scan starts at the last flushed revision, which MANIFEST records, and ends at the
 // last committed one, which the file MARK records. With the segments 1, 5 and 9, a scan from

@@ -226,7 +226,7 @@ func (s *segmentScanner) Next() (bool, error) {
 	if err := rec.Parse(s.data[n : n+length]); err != nil {
 		return false, s.bad(err)
 	}
-	if rec.Rev != s.At.Rev+1 {
+	if rec.Previous() != s.At.Rev {
 		return false, s.bad(fmt.Errorf("the record of revision %d is out of order", rec.Rev))
 	}
 	if rec.Prev != s.At.Sum && !s.At.NoSum {

@@ -220,7 +220,7 @@ func (w *segmentWalker) readBadPiece(bad *BadPlace, end int64) (piece *Piece, af
 	if rec, size := recordAt(data); rec != nil {
 		// The record is intact in itself, but does not continue the log. Resume the log from it.
 		piece.Rec = rec
-		piece.ResumesAt = rec.Rev
+		piece.ResumesAt = rec.Previous() + 1
 		piece.End = w.pos.Offset + int64(size)
 		after = Position{Rev: rec.Rev, Sum: rec.Sum, Stamp: rec.Stamp, Segment: w.pos.Segment, Offset: piece.End}
 		return piece, after, nil
@@ -236,8 +236,8 @@ func (w *segmentWalker) readBadPiece(bad *BadPlace, end int64) (piece *Piece, af
 	after.Offset = piece.End
 	after.NoSum = true
 	if next, _ := recordAt(data[size:]); next != nil {
-		after.Rev = next.Rev - 1
-		piece.ResumesAt = next.Rev
+		after.Rev = next.Previous()
+		piece.ResumesAt = after.Rev + 1
 	}
 	return piece, after, nil
 }

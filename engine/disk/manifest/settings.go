@@ -65,6 +65,7 @@ var scopes = [...]struct {
 	{settingRestored, everywhere},
 	{settingFallback, everywhere},
 	{settingDiscarded, everywhere},
+	{settingForks, everywhere},
 
 	// These settings are the state of retention and maintenance.
 	{settingPassed, everywhere},

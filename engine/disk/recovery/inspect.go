@@ -210,7 +210,7 @@ func (e *LogEnd) scanFrom(dir *vfs.Dir, start log.Position) (scan scanResult, er
 		case e.contradictsMark(r):
 			reason := fmt.Sprintf("MARK expects the checksum %08x for this record, it has %08x", e.Mark.Pos.Sum, r.Sum)
 			return &log.BadPlace{At: before, Reason: reason}
-		case isPastMark && r.Rev == lastVisible+1:
+		case isPastMark && r.Previous() == lastVisible:
 			scan.unacknowledged = &log.BadPlace{At: before, Reason: "its writer was stopped before it could report success"}
 		case isPastMark && provesAcknowledged(r, lastVisible):
 			scan.unacknowledged, scan.isMarkExact = nil, false
@@ -224,7 +224,7 @@ func (e *LogEnd) scanFrom(dir *vfs.Dir, start log.Position) (scan scanResult, er
 // because r is a later record and says that all earlier ones were durable. A MARK that ends at
 // lastVisible is then older than the log.
 func provesAcknowledged(r *log.Record, lastVisible engine.Rev) bool {
-	return r.Rev > lastVisible+1 && r.DurableBefore()
+	return r.Previous() > lastVisible && r.DurableBefore()
 }
 
 // contradictsMark reports whether MARK has a different checksum for the revision of r.
@@ -271,7 +271,7 @@ func (e *LogEnd) asTornTail(dir *vfs.Dir, bad *log.BadPlace) (torn *log.BadPlace
 // cannot explain. That is either the record that should have been at the bad place, or a record
 // whose flag says that all earlier records were durable.
 func (e *LogEnd) continuesAfter(dir *vfs.Dir, bad log.Position) (bool, error) {
-	isProof := func(r *log.Record) bool { return r.DurableBefore() || r.Rev == bad.Rev+1 }
+	isProof := func(r *log.Record) bool { return r.DurableBefore() || r.Previous() == bad.Rev }
 	for _, first := range e.Firsts {
 		if first < bad.Segment {
 			continue

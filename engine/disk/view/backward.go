@@ -181,7 +181,8 @@ func (q *searchQueue) preview(ctx context.Context) bool {
 	if segment.Next != 0 {
 		newest = min(newest, segment.Next-1)
 	}
-	isLong := newest >= oldest+longSegmentRecords
+	mayHoldFork := segment.Next >= segment.First+engine.MinFork
+	isLong := newest >= oldest+longSegmentRecords && !mayHoldFork
 	isNearEnd := q.request.to-newest < previewRecords
 	if !isLong || !isNearEnd {
 		return false
@@ -266,8 +267,12 @@ func (s *segmentSearch) run(ctx context.Context, dir *vfs.Dir) {
 // it as missing.
 func (s *segmentSearch) add(p *log.Piece) error {
 	s.sawDamage = s.sawDamage || p.Bad != ""
-	switch rev := revOf(p); {
-	case s.to != 0 && rev > s.to:
+	rev, previous := revOf(p), p.Before.Rev
+	if p.Rec != nil {
+		previous = p.Rec.Previous()
+	}
+	switch {
+	case s.to != 0 && previous >= s.to:
 		return log.ErrStop
 	case rev < s.from:
 	case s.followsIntact(p) && s.isUnwanted(p.Rec):
@@ -350,7 +355,7 @@ func (m *missingReporter) record(r *Transaction, skipped engine.Rev) error {
 	if err := m.missingFrom(r.Rev + skipped + 1); err != nil {
 		return err
 	}
-	m.next = r.Rev - 1
+	m.next = r.Previous()
 	return m.yield(r)
 }
 

@@ -15,16 +15,10 @@ import (
 // segment, and a command that walks through the history would do that again for each revision. This
 // file answers such lookups from a cache.
 
-// Stamp returns the timestamp of a committed revision. It returns the same errors as Commit.
-func (b *Base) Stamp(dir *vfs.Dir, rev engine.Rev) (engine.Stamp, error) {
-	c, err := b.Commit(dir, rev)
-	return c.Stamp, err
-}
-
 // CommitOf returns the commit that a record describes, without its writes. If the author equals
 // likelyAuthor, the result uses that string, which saves an allocation.
 func CommitOf(r *log.Record, likelyAuthor string) engine.Commit {
-	c := engine.Commit{Rev: r.Rev, Stamp: r.Stamp, Author: likelyAuthor, Message: string(r.Message)}
+	c := engine.Commit{Rev: r.Rev, Skipped: r.Skipped, Stamp: r.Stamp, Author: likelyAuthor, Message: string(r.Message)}
 	if c.Author != string(r.Author) {
 		c.Author = string(r.Author)
 	}
@@ -32,7 +26,8 @@ func CommitOf(r *log.Record, likelyAuthor string) engine.Commit {
 }
 
 // Commit returns a committed revision, without its writes, from its record in log/ or history/.
-// Like Records, it returns engine.ErrHistoryGone if the record is no longer kept.
+// Like Records, it returns engine.ErrHistoryGone if the record is no longer kept. For a revision
+// that a fork has skipped, it returns the fork.
 func (b *Base) Commit(dir *vfs.Dir, rev engine.Rev) (engine.Commit, error) {
 	// Take the cache for the duration of the call. A concurrent call finds none and starts its own,
 	// so readers never wait for each other.
@@ -117,8 +112,16 @@ func (c *commitCache) find(dir *vfs.Dir, rev engine.Rev) (engine.Commit, bool) {
 	if !c.current.readUpTo(dir, rev) {
 		return engine.Commit{}, false
 	}
-	found := &c.current.commits[rev-first]
-	return engine.Commit{Rev: rev, Stamp: found.stamp, Author: found.author, Message: found.message}, true
+
+	// A fork is alone in its segment, and stands for all of its revisions.
+	var index, skipped engine.Rev
+	if len(c.current.commits) == 1 {
+		rev, skipped = c.current.end.Rev, c.current.end.Rev-first
+	} else {
+		index = rev - first
+	}
+	found := &c.current.commits[index]
+	return engine.Commit{Rev: rev, Skipped: skipped, Stamp: found.stamp, Author: found.author, Message: found.message}, true
 }
 
 // moveTo makes the segment that begins at revision first the current one. If that segment has been

@@ -30,10 +30,10 @@ func Gaps(ctx context.Context, dir *vfs.Dir, man *manifest.Manifest) []engine.Ga
 	var last engine.Rev
 	searchInherited(ctx, dir, man, man.Flushed.Rev, func(r *log.Record) bool {
 		switch n := len(gaps) - 1; {
-		case r.IsPlaceholder() && n >= 0 && gaps[n].Last == r.Rev-1:
+		case r.IsPlaceholder() && n >= 0 && gaps[n].Last == r.Previous():
 			gaps[n].Last = r.Rev
 		case r.IsPlaceholder():
-			gaps = append(gaps, engine.Gap{First: r.Rev, Last: r.Rev})
+			gaps = append(gaps, engine.Gap{First: r.Previous() + 1, Last: r.Rev})
 		}
 		last = r.Rev
 		return true

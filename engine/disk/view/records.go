@@ -23,7 +23,8 @@ import (
 
 // Records calls f with the committed records from one revision to another, both included, in
 // order. They may be in log/ or history/. A record is valid only during the call. Records returns
-// engine.ErrHistoryGone if the first one is no longer kept.
+// engine.ErrHistoryGone if the first one is no longer kept. A fork is included if the range has any
+// of the revisions that it skips.
 func Records(ctx context.Context, dir *vfs.Dir, from, to engine.Rev, f func(*log.Record) error) error {
 	r := RecordReader{Dir: dir, At: AfterRev(from - 1)}
 	return r.UpTo(ctx, to, f)

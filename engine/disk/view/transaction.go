@@ -13,6 +13,7 @@ import (
 // is converted to its public form, repair.Record, so both types must have the same fields.
 type Transaction struct {
 	Rev      engine.Rev // if no record can be read, the revision that is expected there
+	Skipped  engine.Rev // as in engine.Commit
 	Stamp    engine.Stamp
 	Author   string
 	Message  string
@@ -25,6 +26,9 @@ type Transaction struct {
 	Bad      string     // describes the damage; empty for an intact record
 	LastRev  engine.Rev // the last revision that the damage makes unreadable; 0 if unknown
 }
+
+// Previous returns the revision of the transaction before t, as engine.Commit.Previous does.
+func (t *Transaction) Previous() engine.Rev { return t.Rev - 1 - t.Skipped }
 
 // Clone returns a copy that shares no slice with t.
 func (t *Transaction) Clone() *Transaction {
@@ -71,7 +75,7 @@ func (d *Decoder) Decode(t *Transaction, p *log.Piece) {
 
 	c := CommitOf(p.Rec, d.author)
 	d.author = c.Author
-	t.Stamp, t.Author, t.Message, t.Checksum = c.Stamp, c.Author, c.Message, p.Rec.Sum
+	t.Skipped, t.Stamp, t.Author, t.Message, t.Checksum = c.Skipped, c.Stamp, c.Author, c.Message, p.Rec.Sum
 
 	d.writes = slices.Grow(d.writes, p.Rec.Count)
 	d.values = slices.Grow(d.values, len(p.Rec.Body))

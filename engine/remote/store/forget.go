@@ -188,7 +188,7 @@ func (s *Store) eachRecord(ctx context.Context, f func(*Record)) error {
 			return err
 		}
 		for next > 0 && next <= head.Newest {
-			records, err := s.backend.Log(ctx, next, head.Newest, withChanges)
+			records, err := s.readLog(ctx, next, head.Newest, withChanges)
 			if err != nil || len(records) == 0 {
 				return err
 			}

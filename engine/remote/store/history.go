@@ -31,6 +31,9 @@ func (s *Store) ViewAt(ctx context.Context, at engine.Rev, fn func(engine.Tx) er
 		if err != nil {
 			return err
 		}
+		if err := record.CheckState(at); err != nil {
+			return err
+		}
 
 		// Keys expire as of the commit. But a trim may have removed any key that expired up to
 		// head.Trimmed, so all of these keys count as expired.
@@ -60,8 +63,10 @@ func (s *Store) Commit(ctx context.Context, rev engine.Rev) (engine.Commit, erro
 		if rev == emptyRev {
 			return engine.Errorf(engine.ErrNotYet, "there is no revision 0")
 		}
-		record, err = s.commitAt(ctx, head, rev)
-		return err
+		if record, err = s.commitAt(ctx, head, rev); err != nil {
+			return err
+		}
+		return record.CheckState(rev)
 	})
 	return record.Commit, err
 }
@@ -78,7 +83,7 @@ func (s *Store) commitAt(ctx context.Context, head Head, rev engine.Rev) (Record
 		return Record{}, historyGoneError(rev, head.First)
 	}
 
-	records, err := s.backend.Log(ctx, rev, rev, withoutChanges)
+	records, err := s.readLog(ctx, rev, rev, withoutChanges)
 	if err != nil {
 		return Record{}, err
 	}
@@ -183,7 +188,7 @@ func (s *Store) scanLogBackward(ctx context.Context, oldest, newest engine.Rev, 
 				return nil
 			}
 		}
-		newest = beforePage
+		newest = page[0].Commit.Previous()
 		pageLength = min(2*pageLength, maxLogPage)
 	}
 	return nil

@@ -32,13 +32,22 @@ const (
 
 // addLog adds the history of an image, which ends with the commit last.
 func (in *installation) addLog(image *transfer.Image, last engine.Commit) error {
-	// For an image without history, lastCommitOf has made up a commit with a later revision.
-	hasHistory := last.Rev == image.Rev
-	if !hasHistory {
+	// Unless the image ends with its own last commit, lastCommitOf has made one up.
+	switch {
+	case last.Rev == image.Rev:
+		return in.addHistory(image)
+	case last.Skipped == 0:
 		in.beginWithBaseState(last, baseAfterRestoreID)
 		return nil
 	}
+	if err := in.addHistory(image); err != nil {
+		return err
+	}
+	return in.addRecord(EncodedRecord{Commit: last, ID: restoredID(&last)})
+}
 
+// addHistory adds the commits that an image has.
+func (in *installation) addHistory(image *transfer.Image) error {
 	// The outline says where the history begins: Base is the state before the image's first commit.
 	outline := image.Outline
 	in.keysEndedBy = outline.Expired
@@ -148,8 +157,7 @@ func encodeCommit(c engine.Commit, changes iter.Seq[transfer.Change]) (encoded e
 		encoded.hasUserData = encoded.hasUserData || !change.IsSyncMetadata()
 	}
 
-	// A backup has no transaction IDs, so the record gets a placeholder.
-	encoded.record = EncodedRecord{Commit: c, ID: "-", Changes: text.String()}
+	encoded.record = EncodedRecord{Commit: c, ID: restoredID(&c), Changes: text.String()}
 	return encoded, true
 }
 

@@ -42,12 +42,16 @@ type cutoff struct {
 	// claimedNow is the time that the cutoff was measured from. If the server has not reached it,
 	// the client's clock is wrong, and nothing is removed. The zero time skips this check.
 	claimedNow time.Time
+
+	// sparesRestored means that the history does not age between a backup and its restore, as in
+	// manifest.Manifest.TrimBefore.
+	sparesRestored bool
 }
 
 // cutoffKeeping returns the cutoff that keeps the period keep before now. The server checks now.
 func cutoffKeeping(keep time.Duration, now time.Time) cutoff {
 	oldest := now.Add(-keep)
-	return cutoff{statesBefore: oldest, keysEndedBy: oldest, claimedNow: now}
+	return cutoff{statesBefore: oldest, keysEndedBy: oldest, claimedNow: now, sparesRestored: true}
 }
 
 // trimIfDue runs after t has committed the revision rev. If that is the first commit of a day or a
@@ -238,7 +242,7 @@ func (s *Store) trim(ctx context.Context, c cutoff) error {
 	if err != nil || head.Newest == emptyRev {
 		return err
 	}
-	lastOld, err := s.lastOldRevision(ctx, head, c.statesBefore)
+	lastOld, err := s.lastOldRevision(ctx, head, c.statesBefore, c.sparesRestored)
 	if err != nil {
 		return err
 	}
@@ -248,11 +252,11 @@ func (s *Store) trim(ctx context.Context, c cutoff) error {
 // lastOldRevision reads the log until a commit is dated after limit, and returns the last dated
 // revision before that commit, or 0. It skips dates in the future and dates that are out of order,
 // so that a wrong clock makes no other commit count as old.
-func (s *Store) lastOldRevision(ctx context.Context, head Head, limit time.Time) (engine.Rev, error) {
+func (s *Store) lastOldRevision(ctx context.Context, head Head, limit time.Time, sparesRestored bool) (engine.Rev, error) {
 	var lastOld engine.Commit
 	now := s.options.Now()
 	for next := head.First; next <= head.Newest; {
-		records, err := s.backend.Log(ctx, next, head.Newest, withoutChanges)
+		records, err := s.readLog(ctx, next, head.Newest, withoutChanges)
 		if err != nil || len(records) == 0 {
 			return lastOld.Rev, err
 		}
@@ -261,10 +265,15 @@ func (s *Store) lastOldRevision(ctx context.Context, head Head, limit time.Time)
 			if !r.Stamp.Plausible(lastOld.Stamp, now) {
 				continue
 			}
-			if r.Stamp.Time().After(limit) {
-				return lastOld.Rev, nil
+			if !r.Stamp.Time().After(limit) {
+				lastOld = r.Commit
+				continue
 			}
-			lastOld = r.Commit
+			if sparesRestored && r.Skipped > 0 && lastOld.Rev > 0 {
+				pause := r.Stamp.Time().Sub(lastOld.Stamp.Time())
+				return s.lastOldRevision(ctx, head, limit.Add(-pause), false)
+			}
+			return lastOld.Rev, nil
 		}
 		next = records[len(records)-1].Rev + 1
 	}

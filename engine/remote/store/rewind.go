@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"slices"
 
@@ -38,7 +39,13 @@ func (t *tx) rewind(starts []keyAtRev, floor engine.Rev, limit int, visit func(i
 		newest = max(newest, start.rev)
 	}
 
+	steps := 0
 	for rev := newest; len(waiting) > 0 && rev > floor; rev-- {
+		// A fork may skip billions of revisions. Once stepping has cost as much as a search for the
+		// next commit would, jump there.
+		if steps++; steps > len(waiting) {
+			rev, steps = slices.Max(slices.Collect(maps.Keys(waiting))), 0
+		}
 		if t.logBytesRead-readBefore > limit {
 			return engine.ErrHistoryGone
 		}

@@ -56,6 +56,7 @@ var (
 	_ history.Comparer   = (*tx)(nil)
 	_ history.Lister     = (*tx)(nil)
 	_ history.Reader     = (*tx)(nil)
+	_ history.ForkLister = (*tx)(nil)
 )
 
 // Packages syncer and history find these methods through unexported interfaces, which keeps the
@@ -164,14 +165,14 @@ var errTooLargeForServer = engine.Errorf(engine.ErrServerTxTooLarge,
 
 // scanLog calls f with the transactions after one revision, up to and including another one, in
 // order. It stops at the first error of f. If the log lacks one of the transactions, the error is
-// an engine.ErrHistoryGone.
+// an engine.ErrHistoryGone. A fork is included if the range has any of the revisions that it skips.
 func (s *Store) scanLog(ctx context.Context, after, upTo engine.Rev, f func(*Record) error) error {
 	for after < upTo {
-		records, err := s.backend.Log(ctx, after+1, upTo, withChanges)
+		records, err := s.readLog(ctx, after+1, upTo, withChanges)
 		if err != nil {
 			return err
 		}
-		if len(records) == 0 || records[0].Rev != after+1 {
+		if len(records) == 0 || records[0].Previous() > after {
 			return fmt.Errorf("revision %d: %w", after+1, engine.ErrHistoryGone)
 		}
 		for i := range records {
@@ -188,11 +189,11 @@ func (s *Store) scanLog(ctx context.Context, after, upTo engine.Rev, f func(*Rec
 // their changes. It may stop early, but returns at least one record. It returns
 // engine.ErrHistoryGone if the log no longer has the revision from.
 func (s *Store) readCommitRange(ctx context.Context, from, to engine.Rev) ([]Record, error) {
-	records, err := s.backend.Log(ctx, from, to, withoutChanges)
+	records, err := s.readLog(ctx, from, to, withoutChanges)
 	if err != nil {
 		return nil, err
 	}
-	if len(records) == 0 || records[0].Rev != from {
+	if len(records) == 0 || records[0].Previous() >= from {
 		return nil, historyGoneError(from, from+1)
 	}
 	return records, nil

@@ -137,10 +137,13 @@ func (s *Store) watch(ctx context.Context, after engine.Rev, yield func(remote.C
 			return err
 		}
 		for i := range records {
-			if records[i].Rev != after+1 {
+			if records[i].Previous() > after {
 				return fmt.Errorf("revision %d: %w", after+1, engine.ErrHistoryGone)
 			}
-			after++
+			if err := records[i].CheckState(after); err != nil {
+				return err
+			}
+			after = records[i].Rev
 			c := records[i].withOldVersions(last.Stamp)
 			last = records[i].Commit
 			if !yield(c) {
@@ -154,7 +157,7 @@ func (s *Store) watch(ctx context.Context, after engine.Rev, yield func(remote.C
 // while and returns none, so that the caller asks again. It fails if the server has lost the commit
 // last.
 func (s *Store) nextRecords(ctx context.Context, after engine.Rev, last *engine.Commit) ([]Record, error) {
-	records, err := s.backend.Log(ctx, after+1, engine.Newest, withChanges)
+	records, err := s.readLog(ctx, after+1, engine.Newest, withChanges)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +178,7 @@ func (s *Store) nextRecords(ctx context.Context, after engine.Rev, last *engine.
 
 	// Check that the records follow the same commit that the watch has seen. If that commit has
 	// been trimmed, current is empty, and there is nothing to compare.
-	current, err := s.backend.Log(ctx, last.Rev, last.Rev, withoutChanges)
+	current, err := s.readLog(ctx, last.Rev, last.Rev, withoutChanges)
 	if err != nil {
 		return nil, err
 	}

@@ -82,8 +82,9 @@ func (b *Builder) AddCommit(c engine.Commit, changes []Change) error {
 			}
 		}
 	}
-	author := c.Author[:min(len(c.Author), log.MaxAuthorSize)]
-	r := log.Record{Rev: c.Rev, Stamp: c.Stamp, Origin: b.Origin, Prev: b.sum, Author: []byte(author), Message: []byte(c.Message)}
+	c.Author = c.Author[:min(len(c.Author), log.MaxAuthorSize)]
+	r := log.RecordOf(c, b.Origin)
+	r.Prev = b.sum
 	encoded, sum := log.AppendRecord(nil, &r, ops)
 	if len(encoded) > engine.MaxTxSize {
 		// A server can hold a transaction that is too large for a record. Write it as a local

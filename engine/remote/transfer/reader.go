@@ -11,6 +11,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/disk/log"
 	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/view"
 	"kvsh/engine/history"
 	"kvsh/engine/internal/unpack"
 	"kvsh/engine/progress"
@@ -137,8 +138,7 @@ func (r *Reader) Log(ctx context.Context, put func(engine.Commit, iter.Seq[Chang
 
 	return unpack.EachRecord(ctx, r.snapshot, func(record *log.Record, _ []byte) error {
 		progress.Add(step, 1)
-		c := engine.Commit{Rev: record.Rev, Stamp: record.Stamp, Author: string(record.Author), Message: string(record.Message)}
-		err := put(c, cursor.changesOf(record))
+		err := put(view.CommitOf(record, ""), cursor.changesOf(record))
 		return cmp.Or(cursor.Err(), err)
 	})
 }

@@ -38,6 +38,9 @@ type Image struct {
 	Keep     string       // the setting history.keep, which says how long history is retained
 	Identity string       // the text that identifies the database to its backups
 
+	// Fork, unless it is 0, is the revision of a fork that follows the history; see engine.ForkAfter.
+	Fork engine.Rev
+
 	// Newest calls put once for each key, with its newest version. put may keep the entry.
 	Newest func(put func(engine.Entry) error) error
 

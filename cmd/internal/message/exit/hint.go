@@ -55,6 +55,8 @@ func HintOf(err error) notice.Notice {
 		return notice.Hint("set its maxmemory-policy to noeviction; if the data may be lost, add the option eviction=allow to the URL, as in redis://HOST/NAME?eviction=allow")
 	case errors.Is(err, engine.ErrBeforeFirst):
 		return notice.Notice{} // keeping more history would not help
+	case IsSkipped(err):
+		return notice.Hint("that revision may be from the lost database; to find the commit that you mean", "log")
 	case errors.Is(err, engine.ErrHistoryGone):
 		return notice.Hint("see how long history is kept (unless you raise that, it also has a size limit)", "config", "history.keep")
 	case errors.Is(err, engine.ErrServerTxTooLarge):
@@ -162,4 +164,10 @@ func secretHint(err error) string {
 		return "get --at may find an intact version in the history; otherwise, store the secret again"
 	}
 	return ""
+}
+
+// IsSkipped reports whether err is about a revision that a restore has skipped.
+func IsSkipped(err error) bool {
+	_, ok := errors.AsType[*engine.SkippedError](err)
+	return ok
 }

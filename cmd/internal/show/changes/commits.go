@@ -60,7 +60,7 @@ func messageOf(stored string) string {
 }
 
 func serverRecord(c *remote.Commit) (record, error) {
-	r := record{Transaction: &view.Transaction{Rev: c.Rev, Stamp: c.Stamp, Author: c.Author, Message: c.Message}, onServer: c}
+	r := record{Transaction: &view.Transaction{Rev: c.Rev, Skipped: c.Skipped, Stamp: c.Stamp, Author: c.Author, Message: c.Message}, onServer: c}
 	for w, err := range c.Writes {
 		if err != nil {
 			return r, err
@@ -118,7 +118,7 @@ func eachLocalRecord(ctx context.Context, s *session.Session, from, to engine.Re
 			if !hasBegun && isOpen && store.Replaced() {
 				return engine.ErrReplaced
 			}
-			hasBegun, to = true, t.Rev-1
+			hasBegun, to = true, t.Previous()
 			handlerErr = f(record{Transaction: t})
 			return handlerErr
 		})
