@@ -142,20 +142,23 @@ func (a *walAppender) Close() error {
 //
 // Only Rev, Segment and Offset are advanced. Sum and Stamp still describe the previous record.
 func NextPosition(at Position, n int, segmentSize int64) (end Position) {
-	// The library starts a new segment before the record if the current one is over the limit.
-	start := at
-	if start.Offset > segmentSize {
-		start.Segment, start.Offset = at.Rev+1, 0
-	}
-
-	// It also starts a new, empty segment as soon as a record reaches the limit.
-	end = start
+	// The library starts a new, empty segment as soon as a record reaches the limit.
+	end = recordStart(at, segmentSize)
 	end.Rev++
 	end.Offset += FrameSize(n)
 	if end.Offset >= segmentSize {
 		end.Segment, end.Offset = end.Rev+1, 0
 	}
 	return end
+}
+
+// recordStart returns where the library puts a record that is appended at the position at. It
+// starts a new segment before the record if the current one is over the limit.
+func recordStart(at Position, segmentSize int64) Position {
+	if at.Offset > segmentSize {
+		at.Segment, at.Offset = at.Rev+1, 0
+	}
+	return at
 }
 
 // RollBack truncates the log of a database to at after a failed append. If it returns nil, the

@@ -16,7 +16,7 @@ import (
 // MARK format, version 1. Integers are little-endian.
 //
 // MARK says up to which record the log is acknowledged. A writer overwrites it in place after
-// it has appended records, and has synced them if fsync is "always". MARK fits into one
+// it has appended records, and has synced them if fsync is "always". The mark fits into one
 // sector and is never synced. So after a power failure, an older MARK may be back, and the log
 // may hold more than MARK says. If the machine has not restarted since, MARK is exact.
 //
@@ -37,11 +37,15 @@ import (
 //	80      8     time when that became known, in Unix milliseconds
 //	88      8     generation of MANIFEST when this was written
 //	96      4     CRC-32 (IEEE) of every byte before this field
+//	100     -     optional: the parity of the log; see parity.go
 const (
 	MarkFile    = "MARK" // name in the directory of the database
-	MarkSize    = 100    // bytes
+	MarkSize    = 100    // bytes, without the parity
 	markMagic   = "kvMK"
 	markVersion = 1
+
+	// The fields from "committed" to "flags" are the position at which the log ends.
+	markPositionAt, markPositionEnd = 32, 72
 )
 
 // A Mark is the content of MARK, the commit watermark. A transaction is committed once MARK covers
@@ -60,7 +64,7 @@ type Mark struct {
 // (zero), no mark is current.
 func (m *Mark) Current(boot vfs.BootID) bool { return boot != vfs.BootID{} && m.Boot == boot }
 
-// Encode returns the bytes of MARK.
+// Encode returns the bytes of MARK, without the parity.
 func (m *Mark) Encode() [MarkSize]byte {
 	var b [MarkSize]byte
 	le := binary.LittleEndian
@@ -84,12 +88,12 @@ func (m *Mark) Encode() [MarkSize]byte {
 	return b
 }
 
-// DecodeMark decodes the result of Mark.Encode. reason is empty on success, and otherwise says what
-// is wrong with b.
+// DecodeMark decodes the result of Mark.Encode, and ignores any bytes after it. reason is empty on
+// success, and otherwise says what is wrong with b.
 func DecodeMark(b []byte) (m Mark, reason string) {
 	le := binary.LittleEndian
 	switch {
-	case len(b) != MarkSize:
+	case len(b) < MarkSize:
 		return m, "wrong size"
 	case string(b[:4]) != markMagic:
 		return m, "not a kvsh MARK"
@@ -130,8 +134,7 @@ func MarkOf(dir *vfs.Dir, copyID uint64) (m Mark, reason string, err error) {
 // ReadMark is MarkOf for an open file. A read can overlap a writer's update and return a mix of two
 // marks, so ReadMark tries three times before it reports a bad one.
 func ReadMark(f vfs.File, copyID uint64) (m Mark, reason string, err error) {
-	// The extra byte reveals a file that is too long.
-	var b [MarkSize + 1]byte
+	var b [MarkSize]byte
 	for range 3 {
 		n, e := f.ReadAt(b[:], 0)
 		if vfs.IsUnreadable(e) {
@@ -211,8 +214,14 @@ func OpenMark(dir *vfs.Dir, flag int) (f vfs.File, err error) {
 }
 
 // WriteMark overwrites MARK in place, and does not sync it. If *f is nil, WriteMark first opens or
-// creates the file and stores it in *f, for the caller to reuse and close.
+// creates the file and stores it in *f, for the caller to reuse and close. The parity
+// stays valid only if m.Pos has not changed; see Parity.WriteMark.
 func WriteMark(dir *vfs.Dir, f *vfs.File, m *Mark) error {
+	b := m.Encode()
+	return overwriteMark(dir, f, b[:])
+}
+
+func overwriteMark(dir *vfs.Dir, f *vfs.File, content []byte) error {
 	if *f == nil {
 		created, err := dir.OpenFile(MarkFile, os.O_RDWR|os.O_CREATE|vfs.NoFollow, 0o600)
 		if err != nil {
@@ -220,8 +229,7 @@ func WriteMark(dir *vfs.Dir, f *vfs.File, m *Mark) error {
 		}
 		*f = created
 	}
-	b := m.Encode()
-	_, err := (*f).WriteAt(b[:], 0)
+	_, err := (*f).WriteAt(content, 0)
 	return err
 }
 

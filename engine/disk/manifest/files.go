@@ -94,15 +94,16 @@ func CheckPlain(dir *vfs.Dir) (foreign []string, err error) {
 }
 
 // hasForeignContent reports whether name is a file that Create would overwrite, and clearly belongs
-// to somebody else: it has lines of text that kvsh did not write, or it is a MARK that is too long.
-// Any other content may be left from a crash.
+// to somebody else: it has lines of text that kvsh did not write, or it is a long file named MARK
+// that does not begin with a mark. Any other content may be left from a crash.
 func hasForeignContent(dir *vfs.Dir, name string) bool {
 	if !slices.Contains([]string{log.MarkFile, File + ".new", CopyFile + ".new", UnfinishedFile}, name) {
 		return false
 	}
 	if name == log.MarkFile {
 		if info, err := dir.Stat(name); err == nil && info.Size() > log.MarkSize {
-			return true
+			_, reason := log.DecodeMark(readHead(dir, name))
+			return reason != ""
 		}
 	}
 
@@ -114,10 +115,14 @@ func hasForeignContent(dir *vfs.Dir, name string) bool {
 }
 
 // ReadFile reads a small file of a database, such as MANIFEST or MARK. It reports an unreadable
-// sector as a *engine.CorruptError.
+// sector as a *engine.CorruptError, unless it only has a part of the parity in MARK. The result
+// then ends before that sector.
 func ReadFile(fsys vfs.FS, path string) ([]byte, error) {
 	b, err := vfs.ReadFrom(fsys, path, 0)
 	if vfs.IsUnreadable(err) {
+		if filepath.Base(path) == log.MarkFile && len(b) >= log.MarkSize {
+			return b, nil
+		}
 		err = &engine.CorruptError{File: filepath.Base(path), Offset: int64(len(b)), Reason: vfs.ErrUnreadable.Error()}
 	}
 	return b, err

@@ -106,7 +106,12 @@ func UserFiles(dir *vfs.Dir) (files []UserFile, err error) {
 const DraftDir = table.Dir + "/draft"
 
 // RemoveData removes the files with the values of a database, and leaves the user's files.
-func RemoveData(dir *vfs.Dir) (err error) {
+func RemoveData(dir *vfs.Dir) error {
+	// The parity in MARK reveals values too.
+	err := dir.Remove(log.MarkFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
 	for _, folder := range dataFolders {
 		err = errors.Join(err, removeFolder(dir, folder))
 	}

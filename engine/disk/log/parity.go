@@ -1,0 +1,146 @@
+package log
+
+import (
+	"crypto/subtle"
+	"encoding/binary"
+	"hash/crc32"
+
+	"kvsh/engine"
+	"kvsh/engine/vfs"
+)
+
+// Until a flush, the log has the only copy of a commit. So MARK continues with a parity of the log,
+// from which [Mend] can rebuild one bad sector. The parity covers the segment that has the first
+// unflushed record, and all later ones, up to the position in the mark. It thus holds nothing that
+// is not also in log/, and loses a value when the value's segment leaves that folder.
+//
+// Parity format, version 1. Integers are little-endian, and offsets are in MARK.
+//
+//	offset  size  field
+//	100     4     CRC-32 (IEEE) of the position in the mark (bytes 32 to 71), followed by
+//	              every byte after this field
+//	104     1     version: 1
+//	105     3     zero
+//	108     8     the first covered segment; 0 if the parity covers nothing
+//	116     8     number of covered bytes, in all segments together
+//	124     4096  byte i is the XOR of the bytes at i, i+4096, ... of each covered segment
+//
+// The parity is optional. It is missing if the disk is full, and has the wrong checksum if a power
+// failure has torn the file, or if the mark was moved without it. None of that is damage: readers
+// ignore the parity, and the next writer computes it again.
+const (
+	paritySumAt     = MarkSize
+	parityVersionAt = 104
+	parityFirstAt   = 108
+	parityCoveredAt = 116
+	paritySectorAt  = 124
+
+	parityVersion = 1
+	sectorSize    = 4096
+)
+
+// A Parity is the parity of the log up to some position, which its owner must remember. The zero
+// value covers nothing.
+type Parity struct {
+	// file has the bytes of the whole of MARK, so that a commit writes them in one call.
+	file [paritySectorAt + sectorSize]byte
+}
+
+func (p *Parity) first() engine.Rev {
+	return engine.Rev(binary.LittleEndian.Uint64(p.file[parityFirstAt:]))
+}
+
+func (p *Parity) covered() int64 { return int64(binary.LittleEndian.Uint64(p.file[parityCoveredAt:])) }
+func (p *Parity) sector() []byte { return p.file[paritySectorAt:] }
+
+func (p *Parity) checksum() uint32 {
+	sum := crc32.ChecksumIEEE(p.file[markPositionAt:markPositionEnd])
+	return crc32.Update(sum, crc32.IEEETable, p.file[parityVersionAt:])
+}
+
+// Read reads the parity from an open MARK. Unless it is intact and ends at end, p covers nothing.
+func (p *Parity) Read(f vfs.File, end Position) {
+	n, _ := f.ReadAt(p.file[:], 0)
+	mark := (&Mark{Pos: end}).Encode()
+	copy(p.file[:], mark[:])
+
+	isIntact := n == len(p.file) && p.checksum() == binary.LittleEndian.Uint32(p.file[paritySumAt:])
+	if !isIntact || p.file[parityVersionAt] != parityVersion {
+		*p = Parity{}
+	}
+}
+
+// WriteMark is like the function WriteMark, but also writes p, which must end at m.Pos. If that
+// fails, as on a full disk, it writes the mark alone, because no commit depends on the parity.
+func (p *Parity) WriteMark(dir *vfs.Dir, f *vfs.File, m *Mark) error {
+	mark := m.Encode()
+	copy(p.file[:], mark[:])
+	p.file[parityVersionAt] = parityVersion
+	binary.LittleEndian.PutUint32(p.file[paritySumAt:], p.checksum())
+
+	err := overwriteMark(dir, f, p.file[:])
+	if err == nil || *f == nil {
+		return err
+	}
+
+	// Cut off what is left of the old parity, which may hold removed values. That also frees its
+	// sector if the disk cannot read it.
+	_ = (*f).Truncate(MarkSize)
+	return WriteMark(dir, f, m)
+}
+
+// Add adds a record that was appended at the position at, where p ends. See NextPosition for
+// segmentSize.
+func (p *Parity) Add(at Position, record []byte, segmentSize int64) {
+	if p.first() != 0 {
+		p.addFrame(recordStart(at, segmentSize).Offset, record)
+	}
+}
+
+// addFrame adds a record whose frame begins at an offset of its segment.
+func (p *Parity) addFrame(offset int64, record []byte) {
+	var length [binary.MaxVarintLen64]byte
+	n := binary.PutUvarint(length[:], uint64(len(record)))
+	p.xor(offset, length[:n])
+	p.xor(offset+int64(n), record)
+	binary.LittleEndian.PutUint64(p.file[parityCoveredAt:], uint64(p.covered()+FrameSize(len(record))))
+}
+
+// xor adds the bytes at an offset of a segment to the parity sector, or takes them out again.
+func (p *Parity) xor(offset int64, b []byte) {
+	for len(b) > 0 {
+		target := p.sector()[offset%sectorSize:]
+		n := subtle.XORBytes(target, target, b)
+		offset, b = offset+int64(n), b[n:]
+	}
+}
+
+// Cover makes p cover the segments that may have records after the revision flushed, and reports
+// whether it had to compute p again for that. firsts lists the segments of log/, which ends at end.
+// p must end there too, or cover nothing.
+//
+// Cover uses only verified records. If one is damaged or cannot be read, p covers nothing.
+func (p *Parity) Cover(dir *vfs.Dir, firsts []engine.Rev, flushed engine.Rev, end Position) (isNew bool) {
+	for len(firsts) > 1 && firsts[1] <= flushed+1 {
+		firsts = firsts[1:]
+	}
+	if p.first() == firsts[0] {
+		return false
+	}
+
+	*p = Parity{}
+	binary.LittleEndian.PutUint64(p.file[parityFirstAt:], uint64(firsts[0]))
+	var encoded []byte
+	_, err := Scan(SegmentsIn(dir, Dir), firsts, beforeSegment(firsts[0]), &end, func(r *Record, at Position) error {
+		encoded = r.AppendTo(encoded[:0])
+		p.addFrame(at.Offset, encoded)
+		return nil
+	})
+	if err != nil {
+		*p = Parity{}
+	}
+	return true
+}
+
+// beforeSegment returns the position from which a scan reads a whole segment.
+func beforeSegment(first engine.Rev) Position { return Position{Rev: first - 1, NoSum: true} }
