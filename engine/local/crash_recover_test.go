@@ -111,6 +111,12 @@ func (l *crashLook) look(mem *crashfs.FS, tr *crashTrace) (s crashSight, err err
 		}
 		_ = db.Close()
 	}
+	if !s.none && !l.hurt {
+		// The crash may have left no parity, but not a wrong one.
+		if _, err := tryBadSectors(mem, dir, l.boot); err != nil {
+			return s, broken("after the crash: %v", err)
+		}
+	}
 	if s.none && l.restore != nil {
 		if err := l.finishRestore(mem, dir, o); err != nil {
 			return s, err
@@ -136,6 +142,9 @@ func (l *crashLook) look(mem *crashfs.FS, tr *crashTrace) (s crashSight, err err
 	s.writer = made - 1
 	if int(s.writer) >= len(l.model.states) {
 		return s, broken("the write became revision %d, %d were ever begun", made, len(l.model.states)-1)
+	}
+	if unprotected, err := tryBadSectors(mem, dir, l.boot); unprotected != "" || err != nil {
+		return s, broken("after the write: not rebuilt: %q; error: %v", unprotected, err)
 	}
 	notices = nil
 	again, err := Open(dir, o)

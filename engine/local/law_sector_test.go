@@ -71,8 +71,8 @@ func (f badSectorFile) Map(size int, whole bool) ([]byte, func() error, error) {
 }
 
 // If a sector of any file cannot be read, only its content is lost. Reads return the right value,
-// or an error with the file. A check reports the file. A write removes nothing that was
-// acknowledged, and a repaired database has no faults.
+// or an error with the file. A check reports the file, unless the sector has only the log's parity.
+// A write removes nothing that was acknowledged, and a repaired database has no faults.
 func TestLawBadSector(t *testing.T) {
 	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
 		ctx, dir := t.Context(), filepath.Join(fixture.Dir(t), "db")
@@ -170,7 +170,9 @@ func TestLawBadSector(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: Check = %v", place, err)
 		}
-		if !slices.ContainsFunc(report.Faults, func(f repair.Fault) bool { return f.File == name && f.Reason != "" }) {
+		isReported := slices.ContainsFunc(report.Faults, func(f repair.Fault) bool { return f.File == name && f.Reason != "" })
+		hasOnlyParity := name == log.MarkFile && bad.page > 0
+		if isReported == hasOnlyParity {
 			t.Errorf("%s: Check finds %+v", place, report.Faults)
 		}
 

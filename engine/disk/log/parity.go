@@ -18,12 +18,13 @@ import (
 //
 //	offset  size  field
 //	100     4     CRC-32 (IEEE) of the position in the mark (bytes 32 to 71), followed by
-//	              every byte after this field
+//	              the fields after this one
 //	104     1     version: 1
 //	105     3     zero
 //	108     8     the first covered segment; 0 if the parity covers nothing
-//	116     8     number of covered bytes, in all segments together
-//	124     4096  byte i is the XOR of the bytes at i, i+4096, ... of each covered segment
+//	116     8     n, the number of covered bytes in all segments together
+//	124     -     4096 bytes, or n if that is less: byte i is the XOR of the bytes at i,
+//	              i+4096, ... of each covered segment
 //
 // The parity is optional. It is missing if the disk is full, and has the wrong checksum if a power
 // failure has torn the file, or if the mark was moved without it. None of that is damage: readers
@@ -42,8 +43,12 @@ const (
 // A Parity is the parity of the log up to some position, which its owner must remember. The zero
 // value covers nothing.
 type Parity struct {
-	// file has the bytes of the whole of MARK, so that a commit writes them in one call.
+	// file has the bytes of the whole of MARK, so that a commit writes them in one call. They are
+	// followed by zeros.
 	file [paritySectorAt + sectorSize]byte
+
+	// fileSize is the size of MARK when it was last read or written, up to len(file).
+	fileSize int
 }
 
 func (p *Parity) first() engine.Rev {
@@ -53,20 +58,27 @@ func (p *Parity) first() engine.Rev {
 func (p *Parity) covered() int64 { return int64(binary.LittleEndian.Uint64(p.file[parityCoveredAt:])) }
 func (p *Parity) sector() []byte { return p.file[paritySectorAt:] }
 
+// size returns the size of MARK with this parity. It grows with the log, so that a tiny database
+// needs no additional block of the disk.
+func (p *Parity) size() int { return paritySectorAt + int(min(uint64(p.covered()), sectorSize)) }
+
+func (p *Parity) coverNothing() { clear(p.file[:]) }
+
 func (p *Parity) checksum() uint32 {
 	sum := crc32.ChecksumIEEE(p.file[markPositionAt:markPositionEnd])
-	return crc32.Update(sum, crc32.IEEETable, p.file[parityVersionAt:])
+	return crc32.Update(sum, crc32.IEEETable, p.file[parityVersionAt:p.size()])
 }
 
 // Read reads the parity from an open MARK. Unless it is intact and ends at end, p covers nothing.
 func (p *Parity) Read(f vfs.File, end Position) {
-	n, _ := f.ReadAt(p.file[:], 0)
+	p.fileSize, _ = f.ReadAt(p.file[:], 0)
+	clear(p.file[p.size():])
 	mark := (&Mark{Pos: end}).Encode()
 	copy(p.file[:], mark[:])
 
-	isIntact := n == len(p.file) && p.checksum() == binary.LittleEndian.Uint32(p.file[paritySumAt:])
+	isIntact := p.fileSize >= p.size() && p.checksum() == binary.LittleEndian.Uint32(p.file[paritySumAt:])
 	if !isIntact || p.file[parityVersionAt] != parityVersion {
-		*p = Parity{}
+		p.coverNothing()
 	}
 }
 
@@ -78,14 +90,22 @@ func (p *Parity) WriteMark(dir *vfs.Dir, f *vfs.File, m *Mark) error {
 	p.file[parityVersionAt] = parityVersion
 	binary.LittleEndian.PutUint32(p.file[paritySumAt:], p.checksum())
 
-	err := overwriteMark(dir, f, p.file[:])
+	// The rest of a longer parity may hold removed values.
+	if p.fileSize > p.size() {
+		if err := (*f).Truncate(int64(p.size())); err != nil {
+			return err
+		}
+	}
+	p.fileSize = p.size()
+	err := overwriteMark(dir, f, p.file[:p.size()])
 	if err == nil || *f == nil {
 		return err
 	}
 
-	// Cut off what is left of the old parity, which may hold removed values. That also frees its
-	// sector if the disk cannot read it.
-	_ = (*f).Truncate(MarkSize)
+	// Cut off what is left of the old parity. That also frees a sector that the disk cannot read.
+	if err := (*f).Truncate(MarkSize); err != nil {
+		return err
+	}
 	return WriteMark(dir, f, m)
 }
 
@@ -128,7 +148,7 @@ func (p *Parity) Cover(dir *vfs.Dir, firsts []engine.Rev, flushed engine.Rev, en
 		return false
 	}
 
-	*p = Parity{}
+	p.coverNothing()
 	binary.LittleEndian.PutUint64(p.file[parityFirstAt:], uint64(firsts[0]))
 	var encoded []byte
 	_, err := Scan(SegmentsIn(dir, Dir), firsts, beforeSegment(firsts[0]), &end, func(r *Record, at Position) error {
@@ -137,7 +157,7 @@ func (p *Parity) Cover(dir *vfs.Dir, firsts []engine.Rev, flushed engine.Rev, en
 		return nil
 	})
 	if err != nil {
-		*p = Parity{}
+		p.coverNothing()
 	}
 	return true
 }

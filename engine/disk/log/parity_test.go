@@ -72,7 +72,8 @@ func (l *parityLog) commit(size int, seed byte) {
 }
 
 func (l *parityLog) writeMark() {
-	var f vfs.File
+	f, err := OpenMark(l.dir, os.O_RDWR)
+	l.must(err)
 	l.must(l.parity.WriteMark(l.dir, &f, &l.mark))
 	l.must(f.Close())
 }
@@ -148,7 +149,7 @@ func TestCover(t *testing.T) {
 	}
 
 	l.put(firstSegment, withBadSector(l.get(firstSegment), sectorSize, 0))
-	if computed.Cover(l.dir, firsts, 0, l.mark.Pos); computed != (Parity{}) {
+	if computed.Cover(l.dir, firsts, 0, l.mark.Pos); computed.first() != 0 {
 		t.Error("Cover makes a parity of a damaged log")
 	}
 }

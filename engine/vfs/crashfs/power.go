@@ -162,7 +162,9 @@ func (f *fileAt) variants(m Model, e Effort, r *rand.Rand) []content {
 // a format and its arguments.
 func (f *fileAt) torn(o *Op, before []byte, m Model, e Effort, r *rand.Rand, add func([]byte, string, ...any)) {
 	size := len(o.Data)
-	put := func(data []byte) []byte { return f.change(before, &Op{Kind: OpWrite, Offset: o.Offset, Data: data}) }
+	put := func(data []byte) []byte {
+		return withWholeFirstSector(o, before, f.change(before, &Op{Kind: OpWrite, Offset: o.Offset, Data: data}))
+	}
 
 	// Only a prefix arrives. For every third cut, the rest is also tried as zeros.
 	for i, n := range cuts(size, e.Cuts, r) {
