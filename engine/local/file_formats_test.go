@@ -64,8 +64,10 @@ func TestSmallFiles(t *testing.T) {
 				}
 			}
 		}
-		if _, err := c.decode(append(bytes.Clone(c.bytes), 'x')); err == nil {
-			t.Errorf("%s with a byte too many reads", c.name)
+		// Only a mark may be followed by more bytes, which are its parity.
+		_, isMark := c.want.(log.Mark)
+		if _, err := c.decode(append(bytes.Clone(c.bytes), 'x')); (err == nil) != isMark {
+			t.Errorf("%s with a further byte = %v", c.name, err)
 		}
 	}
 }

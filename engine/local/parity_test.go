@@ -61,21 +61,23 @@ func tryBadSectors(fsys vfs.FS, path string, boot vfs.BootID) (unprotected strin
 			switch {
 			case err != nil:
 				return "", err
-			case mended == nil:
-				unprotected = place
-			case mended.File != s.File() || !hasSameRecords(mended.Content, good):
+			case mended != nil && (mended.File != s.File() || !haveSameRecords(mended.Content, good)):
 				return "", fmt.Errorf("the parity rebuilds %s wrongly", place)
+			case mended == nil || !bytes.Equal(mended.Content, good):
+				unprotected = place
 			}
 		}
 	}
 	return unprotected, nil
 }
 
-// hasSameRecords reports whether the whole records at the start of mended are also in original. The
-// parity does not cover the bytes that a killed writer has left after them.
-func hasSameRecords(mended, original []byte) bool {
-	count, rest := log.CountRecords(mended)
-	return count > 0 && bytes.HasPrefix(original, mended[:len(mended)-len(rest)])
+// haveSameRecords reports whether two segments agree as far as both have intact records. After a
+// crash, the parity may lack records that the log has, or have some that the crash has torn.
+func haveSameRecords(a, b []byte) bool {
+	_, restOfA := log.CountRecords(a)
+	_, restOfB := log.CountRecords(b)
+	intact := min(len(a)-len(restOfA), len(b)-len(restOfB))
+	return bytes.Equal(a[:intact], b[:intact])
 }
 
 func wantProtected(t *testing.T, fsys vfs.FS, path, when string) {
@@ -167,6 +169,10 @@ func TestParityKeepsNoRemovedValue(t *testing.T) {
 		"forget": func(_ *DB, path string) error { return Forget(t.Context(), path, "", []string{"pin"}, Options{}) },
 		"compact": func(db *DB, _ string) error {
 			return db.Compact(t.Context(), CompactOptions{Keep: new(time.Duration(0))})
+		},
+		"compact with a copy of MARK in quarantine/": func(db *DB, path string) error {
+			err := writeFile(db.dir, manifest.QuarantineDir+"/saved", fixture.ReadImage(t, path)[log.MarkFile])
+			return errors.Join(err, db.Compact(t.Context(), CompactOptions{Keep: new(time.Duration(0))}))
 		},
 		"the first step of removing a database": func(db *DB, _ string) error { return manifest.RemoveData(db.dir) },
 	} {

@@ -106,6 +106,7 @@ func (p *Parity) WriteMark(dir *vfs.Dir, f *vfs.File, m *Mark) error {
 	if err := (*f).Truncate(MarkSize); err != nil {
 		return err
 	}
+	p.fileSize = MarkSize
 	return WriteMark(dir, f, m)
 }
 

@@ -162,12 +162,15 @@ func RemoveStrayCopies(dir *vfs.Dir, folder string) error {
 	return err
 }
 
-// isStrayCopy reports whether a file begins like a segment or a table, even if it is gzipped. A
-// snapshot is a backup, and not a stray copy.
+// isStrayCopy reports whether a file begins like a segment or a table, or like a MARK with a
+// parity, even if it is gzipped. A snapshot is a backup, and not a stray copy.
 func isStrayCopy(dir *vfs.Dir, path string) bool {
 	head := readHead(dir, path)
 	if kind, isTable := table.KindOf(head); isTable {
 		return kind != table.KindSnapshot
+	}
+	if _, reason := log.DecodeMark(head); reason == "" {
+		return len(head) > log.MarkSize
 	}
 
 	// The first record may be cut off, so its checksum cannot be used. Test whether its revision is
