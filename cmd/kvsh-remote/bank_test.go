@@ -64,7 +64,7 @@ func (tr *bankTransfer) run(db string) {
 func TestBank(t *testing.T) {
 	for name, start := range map[string]func(t *testing.T) string{
 		"directory": func(t *testing.T) string { return t.TempDir() },
-		"redis":     func(t *testing.T) string { return "redis://" + redistest.Start(t, "--appendonly", "no").Addr() },
+		"redis":     func(t *testing.T) string { return "redis://" + redistest.Start(t, "--appendfsync", "no").Addr() },
 		"etcd":      func(t *testing.T) string { return "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts() },
 	} {
 		t.Run(name, func(t *testing.T) {

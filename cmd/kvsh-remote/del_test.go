@@ -19,7 +19,7 @@ func TestDelOnAServerDeletesOnlyConfirmedKeys(t *testing.T) {
 	previous := dbconn.OpenURL
 	dbconn.OpenURL = open
 	defer func() { dbconn.OpenURL = previous }()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 
 	for _, command := range []string{"PING", "FLUSHALL"} {
 		url := "redis://" + server.Addr() + "/" + command

@@ -44,7 +44,7 @@ func TestDocumentedDifferences(t *testing.T) {
 	}
 	check("", cmdline.Registered())
 
-	url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/notes"
+	url := "redis://" + redistest.Start(t, "--appendfsync", "no").Addr() + "/notes"
 	mustRunKvsh(t, "", url, "set", "k", "v")
 	t.Chdir(t.TempDir())
 	mustRunKvsh(t, "", url, "snapshot", "save", ".")

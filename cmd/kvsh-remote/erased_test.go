@@ -21,7 +21,7 @@ import (
 func TestErasures(t *testing.T) {
 	t.Parallel()
 	t.Run("redis", func(t *testing.T) {
-		url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/app"
+		url := "redis://" + redistest.Start(t, "--appendfsync", "no").Addr() + "/app"
 		checkErasures(t, storetest.Open(t, redis.Open, url, storetest.Limit, store.Options{}))
 	})
 	t.Run("etcd", func(t *testing.T) {

@@ -78,13 +78,14 @@ func TestLongRunningOnEtcdCluster(t *testing.T) {
 	f.stopWithout(c.Machines...)
 }
 
-// A server without persistence comes back with no database at all.
+// A server that has lost its disk comes back with no database at all.
 func TestLongRunningOnEmptiedRedis(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	f := startFleet(t, server.Addr(), "redis://%s/app", "redis://%s/app")
 	f.survive("a restart without data", func() {
 		server.Kill()
+		server.Lose()
 		server.Restart()
 		await(t, "an answer of serve", func() bool { return f.askServe("GET", "missing") == "$-1" })
 		await(t, "the worker to notice", func() bool { return strings.Contains(f.commands[0].output(), lostWrites) })
@@ -94,12 +95,13 @@ func TestLongRunningOnEmptiedRedis(t *testing.T) {
 // serve warns of a loss, even if no client has used it before.
 func TestIdleServeWarnsOfLoss(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	f := &fleet{t: t, url: "redis://" + server.Addr() + "/app", serveAddr: fmt.Sprint("127.0.0.1:", storetest.FreePort(t))}
 	mustRunKvsh(t, "", f.url, "set", "k", "v")
 	serve := startCommand(t, f.url, "serve", "--listen", f.serveAddr, "--no-password")
 	await(t, "serve to start", func() bool { return strings.Contains(serve.output(), "ready") })
 	server.Kill()
+	server.Lose()
 	server.Restart()
 	await(t, "an answer of serve", func() bool { return f.askServe("GET", "k") == "$-1" })
 	if !strings.Contains(serve.output(), lostWrites) {
@@ -110,7 +112,7 @@ func TestIdleServeWarnsOfLoss(t *testing.T) {
 // Whichever command of a session is the first after a loss, it reopens the database.
 func TestFirstCommandAfterLoss(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url, dir := "redis://"+server.Addr()+"/app", t.TempDir()
 	mustRunKvsh(t, "", url, "set", "k", "v")
 	mustRunKvsh(t, "", url, "snapshot", "save", dir+"/old.kvs")
@@ -127,6 +129,7 @@ func TestFirstCommandAfterLoss(t *testing.T) {
 		fmt.Fprintln(session.stdin, "set lost seen\nget lost")
 		await(t, "the session to start", func() bool { return strings.Contains(session.output(), "seen") })
 		server.Kill()
+		server.Lose()
 		server.Restart()
 		if !c.isTotal {
 			mustRunKvsh(t, "", url, "set", "other", "1")

@@ -129,7 +129,7 @@ func TestShortcutsAgreeWithScans(t *testing.T) {
 
 // Without the index of expiries, count and diff scan, even after a commit has begun a new index. Without the values, they fail.
 func TestCountAndDiffAfterEviction(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url, now := "redis://"+server.Addr()+"/app", time.Now().Add(-time.Hour)
 	err := openWithClock(t, url, &now).Update(t.Context(), func(tx engine.Tx) error {
 		return errors.Join(storetest.Replace(tx, storetest.Keys("k", 150)...), tx.SetExpiring("short", nil, now.Add(time.Minute)))
@@ -164,7 +164,7 @@ func TestCountAndDiffAfterEviction(t *testing.T) {
 
 // The index of expiries may be evicted between a restore and the first commit, which begins a new index.
 func TestCountAfterRestoreAndEviction(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url, now := "redis://"+server.Addr()+"/app", time.Now()
 	t.Chdir(t.TempDir())
 	mustRunKvsh(t, numberedText("set k%d x\n", 150)+"set --ttl 1h short x\n", "a.kv", "--atomic")

@@ -13,7 +13,7 @@ import (
 )
 
 func TestLawsOnRedis(t *testing.T) {
-	checkLaws(t, "redis://"+redistest.Start(t, "--appendonly", "no").Addr())
+	checkLaws(t, "redis://"+redistest.Start(t, "--appendfsync", "no").Addr())
 }
 
 func TestLawsOnEtcd(t *testing.T) {

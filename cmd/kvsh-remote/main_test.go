@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 // The scripts run kvsh, which replaces itself with kvsh-remote. $URL is an empty database, and $KVSH_DB too.
 func TestScripts(t *testing.T) {
 	for name, start := range map[string]func(t *testing.T) string{
-		"redis": func(t *testing.T) string { return "redis://" + redistest.Start(t, "--appendonly", "no").Addr() },
+		"redis": func(t *testing.T) string { return "redis://" + redistest.Start(t, "--appendfsync", "no").Addr() },
 		"etcd":  func(t *testing.T) string { return "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts() },
 	} {
 		t.Run(name, func(t *testing.T) {

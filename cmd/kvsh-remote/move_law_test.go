@@ -21,7 +21,7 @@ import (
 // After any life and any route with --history, a database answers questions about its past as the source did. Only the writes and
 // the authors of the oldest state may be unknown. Nothing that was forgotten arrives.
 func TestLawOfMoves(t *testing.T) {
-	redisURL := "redis://" + redistest.Start(t, "--appendonly", "no").Addr()
+	redisURL := "redis://" + redistest.Start(t, "--appendfsync", "no").Addr()
 	etcdURL := "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()
 	search.Rounds(t, 3, func(t *testing.T, r *rand.Rand) {
 		dir := t.TempDir()

@@ -262,7 +262,7 @@ func imageWithTrouble(trouble func(write func())) *transfer.Image {
 // A restore must not succeed if a failover has lost a part of the log that it had written.
 func TestRestoreDuringRedisFailover(t *testing.T) {
 	c := redistest.StartSentinels(t)
-	url := "redis://" + redistest.Addrs(c.Sentinels) + "/app?sentinel=main"
+	url := "redis://" + redistest.Addrs(c.Sentinels) + "/app?sentinel=main&loss=allow"
 	image := imageWithTrouble(func(write func()) { c.ReplaceWithout("app", write) })
 	if err := openStore(t, url).Restore(t.Context(), image); !errors.Is(err, store.ErrInterleaved) {
 		t.Fatalf("Restore() = %v, want %v", err, store.ErrInterleaved)
@@ -272,7 +272,7 @@ func TestRestoreDuringRedisFailover(t *testing.T) {
 
 // A restore that has filled Redis does not keep it full.
 func TestRestoreFillsRedis(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url := "redis://" + server.Addr() + "/app"
 	t.Chdir(t.TempDir())
 	mustRunKvsh(t, randomRecords(search.Rand(t), 5000, 1000), "big.kv", "import")
@@ -309,7 +309,7 @@ func TestRestoreFillsEtcd(t *testing.T) {
 
 // compact --keep 0s frees what an unfinished restore has written, even on a full server. That restore cannot go on.
 func TestCompactDuringRestore(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url := "redis://" + server.Addr() + "/app"
 	err := openStore(t, url).Restore(t.Context(), imageOf(func(put func(engine.Entry) error) (err error) {
 		for i := range 1500 {
@@ -327,7 +327,7 @@ func TestCompactDuringRestore(t *testing.T) {
 
 // The manual's permissions suffice for a history. If a restore has left it out, --keep spares and names the last file that has it.
 func TestKeepAfterPlainRestore(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	server.Ask(append([]string{"ACL", "SETUSER"}, redistest.ACL(t)...)...)
 	server.Ask("ACL", "SETUSER", "backup", "on", ">PASSWORD", "~kvsh:{app}:*", "+@read", "+eval")
 	t.Setenv(passwordVariable, "PASSWORD")
@@ -358,7 +358,7 @@ func TestKeepAfterPlainRestore(t *testing.T) {
 
 // A server cannot record what a repair has lost, so it takes only the state of such a database.
 func TestMoveAfterRepair(t *testing.T) {
-	url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/app"
+	url := "redis://" + redistest.Start(t, "--appendfsync", "no").Addr() + "/app"
 	t.Chdir(t.TempDir())
 	mustRunKvsh(t, "set a 1; set b INTACT; set c 3", "a.kv")
 	const segment = "a.kv/log/00000000000000000001"
@@ -377,7 +377,7 @@ func TestMoveAfterRepair(t *testing.T) {
 }
 
 func TestEvictionDuringRestore(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	for _, part := range []string{"data", "keys", "log", "head"} {
 		image := imageWithTrouble(func(write func()) {
 			write()

@@ -47,12 +47,12 @@ func TestPasswordFor(t *testing.T) {
 
 // startWithPassword starts a server that requires a password, and returns its address.
 func startWithPassword(t *testing.T, password string) string {
-	return redistest.Start(t, "--appendonly", "no", "--requirepass", password).Addr()
+	return redistest.Start(t, "--appendfsync", "no", "--requirepass", password).Addr()
 }
 
 // The password in KVSH_DB reaches no other server, however a command names that server.
 func TestPasswordStaysWithItsServer(t *testing.T) {
-	own, other := startWithPassword(t, "first"), redistest.Start(t, "--appendonly", "no")
+	own, other := startWithPassword(t, "first"), redistest.Start(t, "--appendfsync", "no")
 	url := "redis://" + other.Addr()
 	t.Setenv("KVSH_DB", "redis://:first@"+own+"/app")
 	mustRunKvsh(t, "", "set", "a", "1")
@@ -93,7 +93,7 @@ func TestPasswordsOfTwoServers(t *testing.T) {
 
 // A child program can set the password of another user or server, and keeps the one in KVSH_DB.
 func TestChildSetsAnotherPassword(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no", "--requirepass", "first", "--user", "admin", "on", ">third", "~*", "+@all")
+	server := redistest.Start(t, "--appendfsync", "no", "--requirepass", "first", "--user", "admin", "on", ">third", "~*", "+@all")
 	t.Setenv("KVSH_DB", "redis://:first@"+server.Addr()+"/app")
 	child := []string{"lock", "job", "--", "env", "KVSH_PASSWORD=third", "kvsh"}
 	mustRunKvsh(t, "", append(child, "redis://admin@"+server.Addr()+"/app", "set", "a", "1")...)
@@ -132,6 +132,6 @@ func TestServeHasItsOwnPassword(t *testing.T) {
 func TestPasswordReachesMasterOfSentinel(t *testing.T) {
 	master := strings.Replace(startWithPassword(t, "first"), ":", " ", 1)
 	sentinel := redistest.StartSentinel(t, "sentinel monitor m "+master+" 1\nsentinel auth-pass m first\n")
-	t.Setenv("KVSH_DB", "redis://:first@"+sentinel.Addr()+"/app?sentinel=m")
+	t.Setenv("KVSH_DB", "redis://:first@"+sentinel.Addr()+"/app?sentinel=m&loss=allow")
 	mustRunKvsh(t, "", "lock", "job", "--", "kvsh", "set", "a", "1")
 }

@@ -20,7 +20,7 @@ func numberedText(format string, n int) string {
 }
 
 func startCountedRedis(t *testing.T) *storetest.Relay {
-	return storetest.NewRelay(t, redistest.Start(t, "--appendonly", "no").Addr())
+	return storetest.NewRelay(t, redistest.Start(t, "--appendfsync", "no").Addr())
 }
 
 // wantCost runs kvsh on Redis, and checks its round trips and bytes.

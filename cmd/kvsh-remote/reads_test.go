@@ -15,7 +15,7 @@ import (
 
 // Reads and dry runs need only read access, and attempt no write, before and after the first sync.
 func TestReadOnlyACL(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	server.Ask("acl", "setuser", "reader", "on", "nopass", "~*", "+@read", "+eval", "+evalsha", "+info", "+time")
 	writer, reader := "redis://"+server.Addr()+"/app", "redis://reader@"+server.Addr()+"/app"
 	t.Chdir(t.TempDir())
@@ -86,7 +86,7 @@ func TestPreviewWithoutID(t *testing.T) {
 func TestMissingKeysOnTwoMasters(t *testing.T) {
 	t.Parallel()
 	start := func(firstSlot int) *redistest.Server {
-		s := redistest.Start(t, "--appendonly", "no", "--cluster-enabled", "yes")
+		s := redistest.Start(t, "--appendfsync", "no", "--cluster-enabled", "yes")
 		command := []string{"cluster", "addslots"}
 		for i := range 8192 {
 			command = append(command, strconv.Itoa(firstSlot+i))

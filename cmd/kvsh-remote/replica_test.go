@@ -26,7 +26,7 @@ func TestCutOffReplica(t *testing.T) {
 	t.Chdir(t.TempDir())
 	master, replica := redistest.StartPair(t)
 	masterURL, url := "redis://"+master.Addr()+"/app", "redis://"+replica.Addr()+"/app"
-	mustRunKvsh(t, "", masterURL, "set", "a", "old")
+	mustRunKvsh(t, "", masterURL+"?loss=allow", "set", "a", "old")
 	await(t, "the replication", func() bool { return replica.Ask("hget", "kvsh:{app}:head", "rev") == "1" })
 	mustRunKvsh(t, "", url, "snapshot", "save", t.TempDir())
 	cutOff(t, replica)
@@ -62,7 +62,7 @@ func TestCutOffReplica(t *testing.T) {
 func TestReplicaIsCutOffLater(t *testing.T) {
 	t.Parallel()
 	master, replica := redistest.StartPair(t)
-	mustRunKvsh(t, "", "redis://"+master.Addr()+"/app", "set", "a", "1")
+	mustRunKvsh(t, "", "redis://"+master.Addr()+"/app?acks=1", "set", "a", "1")
 	await(t, "the replication", func() bool { return replica.Ask("hget", "kvsh:{app}:head", "rev") == "1" })
 	db := openStore(t, "redis://"+replica.Addr()+"/app")
 	get := func() error {
@@ -77,11 +77,12 @@ func TestReplicaIsCutOffLater(t *testing.T) {
 	await(t, "the reconnection", func() bool { return get() == nil })
 }
 
-// Without acks=N, a write does not depend on the replicas.
+// In a database that was created without acks=N, a write does not depend on the replicas.
 func TestWriteIgnoresReplicas(t *testing.T) {
 	t.Parallel()
 	master, replica := redistest.StartPair(t)
 	url := "redis://" + master.Addr() + "/app"
+	mustRunKvsh(t, "", url+"?loss=allow", "init")
 	master.Ask("acl", "setuser", "default", "-wait")
 	replica.Signal(syscall.SIGSTOP)
 	mustRunKvsh(t, "", url, "incr", "n")

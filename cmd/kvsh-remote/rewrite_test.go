@@ -84,7 +84,7 @@ func TestOverwriteIgnoresWhatCannotChangeIt(t *testing.T) {
 func TestRestoreOfLargeValues(t *testing.T) {
 	t.Parallel()
 	const keys = engine.MaxTxSize>>20 + 1
-	url, path := "redis://"+redistest.Start(t, "--appendonly", "no").Addr()+"/app", filepath.Join(t.TempDir(), "saved.kv")
+	url, path := "redis://"+redistest.Start(t, "--appendfsync", "no").Addr()+"/app", filepath.Join(t.TempDir(), "saved.kv")
 	saved := openAny(t, path)
 	for key := range keys {
 		must(t, engine.Set(t.Context(), saved, fmt.Sprint("photo:", key), bytes.Repeat([]byte{byte(key)}, 1<<20)))

@@ -92,7 +92,7 @@ func TestUndoAfterSync(t *testing.T) {
 // A rekey of a synced database writes sync metadata, but undo does not skip it as a sync.
 func TestUndoOfRekeyAfterSync(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/shop"
+	url := "redis://" + redistest.Start(t, "--appendfsync", "no").Addr() + "/shop"
 	mustRunKvsh(t, "token", url, "set", "--secret", "api")
 	mustRunKvsh(t, "", url, "sync", "--create", "--once", filepath.Join(t.TempDir(), "copy.kv"))
 	mustRunKvsh(t, "", url, "set", "note", "important")
@@ -102,7 +102,7 @@ func TestUndoOfRekeyAfterSync(t *testing.T) {
 }
 
 func checkCallsOfUndo(t *testing.T, maxCalls int, line ...string) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url := "redis://" + server.Addr() + "/shop"
 	calls := func() int {
 		n, _ := strconv.Atoi(regexp.MustCompile(`total_commands_processed:(\d+)`).FindStringSubmatch(server.Ask("INFO", "stats"))[1])
@@ -127,7 +127,7 @@ func checkCallsOfUndo(t *testing.T, maxCalls int, line ...string) {
 
 // A key that another program wrote is not found, and the hint says why.
 func TestForeignKey(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url := "redis://" + server.Addr() + "/0"
 	server.Ask("SET", "session:1", "ada")
 	mustRunKvsh(t, "", url, "set", "own", "1")
@@ -138,7 +138,7 @@ func TestForeignKey(t *testing.T) {
 
 // A running sync with --create fills a server again that comes back empty.
 func TestServerComesBackEmpty(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url := "redis://" + server.Addr() + "/notes"
 	db := filepath.Join(t.TempDir(), "a.kv")
 	mustRunKvsh(t, "", db, "set", "k", "v")
@@ -168,7 +168,7 @@ func TestServerComesBackEmpty(t *testing.T) {
 
 // A write to a full server names the command that makes room.
 func TestFullServerHint(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url := "redis://" + server.Addr() + "/prices"
 	for range 3 {
 		mustRunKvsh(t, strings.Repeat("x", 2_000_000), url, "set", "--file", "-", "page")
@@ -184,7 +184,7 @@ func TestFullServerHint(t *testing.T) {
 
 // In the URLs of other Redis clients, a number selects a database of the server.
 func TestNumberAsName(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	for name, want := range map[string]bool{"1": true, "0": false, "app1": false, "app/3": false} {
 		out := mustRunKvsh(t, "", "redis://"+server.Addr()+"/"+name, "set", "a", "1")
 		if strings.Contains(out, "Redis database 0") != want {
@@ -195,7 +195,7 @@ func TestNumberAsName(t *testing.T) {
 
 // Commands report a version that another program has overwritten, instead of leaving its key out.
 func TestDamagedVersion(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url := "redis://" + server.Addr() + "/app"
 	mustRunKvsh(t, "", url, "set", "a", "1")
 	server.Ask("eval", `redis.call('HSET', KEYS[1], '\0a', 'garbage')`, "1", "kvsh:{app}:data")
@@ -215,8 +215,8 @@ func TestUnchangedWriteAwaitsReplicas(t *testing.T) {
 	t.Parallel()
 	const orders = "key,value\norder,paid\n"
 	master, replica := redistest.StartPair(t)
-	plain := "redis://" + master.Addr() + "/shop"
-	acked := plain + "?acks=1"
+	url := "redis://" + master.Addr() + "/shop"
+	plain, acked := url+"?loss=allow", url+"?acks=1"
 	replica.Signal(syscall.SIGSTOP)
 	mustRunKvsh(t, orders, plain, "import", "-")
 	for _, test := range []struct {

@@ -9,7 +9,7 @@ import (
 
 // A sheet revives no record in its own database, but adds that record to another on the same server.
 func TestSheetKnowsItsDatabase(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	own, other := "redis://"+server.Addr()+"/own", "redis://"+server.Addr()+"/other"
 	mustRunKvsh(t, "", own, "mset", "a", `{"name":"Ann"}`, "b", `{"name":"Bob"}`)
 	mustRunKvsh(t, "", other, "set", "z", "{}")

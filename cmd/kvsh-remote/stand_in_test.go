@@ -11,7 +11,7 @@ import (
 
 // After a server has lost a database, its backup job fails until the user follows the hint.
 func TestStandInOnServer(t *testing.T) {
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	url, dir := "redis://"+server.Addr()+"/notes", t.TempDir()
 	job := []string{"-q", url, "snapshot", "save", "--keep", "1", dir}
 	mustRunKvsh(t, "", url, "mset", "a", "1", "b", "2", "c", "3")

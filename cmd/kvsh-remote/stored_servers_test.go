@@ -26,7 +26,7 @@ var serverKinds = []struct {
 	name  string
 	start func(t *testing.T) textServer
 }{
-	{"redis", func(t *testing.T) textServer { return textRedis{redistest.Start(t, "--appendonly", "no")} }},
+	{"redis", func(t *testing.T) textServer { return textRedis{redistest.Start(t, "--appendfsync", "no")} }},
 	{"etcd", func(t *testing.T) textServer { return textEtcd{etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()} }},
 }
 

@@ -66,7 +66,7 @@ func TestSyncBesideAWriterBringsWholeTransactions(t *testing.T) {
 // A sync ends although the keys that it reads keep changing and expiring before it can commit their
 // sync metadata.
 func TestSyncBesideShortLivedKeys(t *testing.T) {
-	url, laptop := "redis://"+redistest.Start(t, "--appendonly", "no").Addr()+"/app", filepath.Join(t.TempDir(), "laptop.kv")
+	url, laptop := "redis://"+redistest.Start(t, "--appendfsync", "no").Addr()+"/app", filepath.Join(t.TempDir(), "laptop.kv")
 	mustRunKvsh(t, "", url, "set", "kept", "1")
 	writer, now := openStore(t, url), time.Now().Add(time.Hour)
 	hooks := &serverHooks{now: func() time.Time { return now }}

@@ -58,7 +58,7 @@ func TestEraseDuringARound(t *testing.T) {
 // A round reads the imports that overtake it once for all keys. Beyond 64 MiB of log, it sends the newest values instead.
 func TestImportsDuringARound(t *testing.T) {
 	const keys, valueSize = 512, 4096 // so that each import adds 4 MiB to the log
-	server := "redis://" + redistest.Start(t, "--appendonly", "no").Addr()
+	server := "redis://" + redistest.Start(t, "--appendfsync", "no").Addr()
 	for _, test := range []struct{ imports, wantVersion, maxMiB int }{{3, 0, 12}, {20, 20, 68}} {
 		url := fmt.Sprint(server, "/feed", test.imports)
 		writer := openStore(t, url)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestLargeUndoOnRedis(t *testing.T) {
-	checkSplitHints(t, "redis://"+redistest.Start(t, "--appendonly", "no").Addr()+"/files", 17<<20)
+	checkSplitHints(t, "redis://"+redistest.Start(t, "--appendfsync", "no").Addr()+"/files", 17<<20)
 }
 
 func TestLargeUndoOnEtcd(t *testing.T) {

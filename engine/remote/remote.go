@@ -15,13 +15,11 @@ import (
 	"kvsh/engine"
 )
 
-var (
-	// ErrCutOff means that the server is a replica that has lost its master, and so may have old data.
-	ErrCutOff = errors.New("the replica has lost its master")
+// ErrCutOff means that the server is a replica that has lost its master, and so may have old data.
+var ErrCutOff = errors.New("the replica has lost its master")
 
-	// ErrEvicts means that no database was created, because the server may evict its keys.
-	ErrEvicts = errors.New("a new database would not be safe on this server, which evicts keys")
-)
+// ErrUnsafe is the class of an UnsafeError.
+var ErrUnsafe = errors.New("the server could lose writes")
 
 // A Store is a database on a server.
 type Store interface {

@@ -19,6 +19,7 @@ package setting
 
 import (
 	"context"
+	"strconv"
 
 	"kvsh/engine"
 )
@@ -39,6 +40,20 @@ const (
 	Keep    = "history.keep" // how long history is kept; see ParseKeep
 	Replica = "replica"      // "on" or "off"; if on, only replication may write to the database
 )
+
+// Acks is how many replicas must have each write. Only a database on Redis has this setting, so
+// Defaults and Check do not know it, and no snapshot includes it.
+const Acks = "acks"
+
+// ParseAcks parses a value of Acks. It returns engine.ErrInvalid for anything but a whole number
+// from 0 to 65,535.
+func ParseAcks(text string) (int, error) {
+	n, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return 0, engine.Errorf(engine.ErrInvalid, "%q is not a number of replicas", text)
+	}
+	return int(n), nil
+}
 
 // The values of Fsync.
 const (

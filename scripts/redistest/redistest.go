@@ -21,10 +21,14 @@ import (
 type Server struct{ *storetest.Process }
 
 // Start starts a server whose data survives kill -9. options are further arguments for
-// redis-server. In a quick run or without redis-server, Start skips the test.
+// redis-server, such as --appendfsync no for speed. In a quick run or without redis-server, Start skips the test.
 func Start(t testing.TB, options ...string) *Server {
 	t.Helper()
-	return start(t, append([]string{"--save", "", "--appendonly", "yes", "--appendfsync", "always"}, options...)...)
+
+	// A rewrite of the append-only file runs in a child, which would outlive a killed server and
+	// write into a directory that the test is removing.
+	defaults := []string{"--save", "", "--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0"}
+	return start(t, append(defaults, options...)...)
 }
 
 // StartSecure starts a server that requires TLS and a client certificate. The file cert is both the
@@ -32,7 +36,7 @@ func Start(t testing.TB, options ...string) *Server {
 func StartSecure(t testing.TB, cert, key string) *Server {
 	t.Helper()
 	s := &Server{storetest.NewProcess(t)}
-	return s.run("--port", "0", "--tls-port", fmt.Sprint(s.Port), "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert)
+	return s.run("--appendonly", "yes", "--port", "0", "--tls-port", fmt.Sprint(s.Port), "--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert)
 }
 
 func start(t testing.TB, args ...string) *Server {

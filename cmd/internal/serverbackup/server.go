@@ -52,6 +52,10 @@ func NewServer(ctx context.Context, store remote.Backups, url string) (*Server, 
 		return nil, err
 	}
 	for _, s := range settings {
+		if s.Name == setting.Acks {
+			// The number suits only these servers. A restore takes it from the URL of its target.
+			continue
+		}
 		stored, err := setting.Stored(s.Name, s.Value)
 		if err != nil {
 			return nil, err

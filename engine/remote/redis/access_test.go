@@ -32,7 +32,7 @@ func connect(t *testing.T, address string, c store.Connection) *store.Store {
 // database as it was.
 func TestPermissions(t *testing.T) {
 	t.Parallel()
-	ctx, server := t.Context(), redistest.Start(t, "--appendonly", "no")
+	ctx, server := t.Context(), redistest.Start(t, "--appendfsync", "no")
 	acl := redistest.ACL(t)
 	const dump = `local all = {}
 		for _, part in ipairs({'data', 'head'}) do all[#all + 1] = redis.call('HGETALL', 'kvsh:{app}:' .. part) end
@@ -136,7 +136,7 @@ func TestSentinelPassword(t *testing.T) {
 	sentinel := redistest.StartSentinel(t, fmt.Sprintf("requirepass own\nsentinel monitor main 127.0.0.1 %d 1\n", master.Port))
 	for _, user := range []string{"", "ada@"} {
 		for password, want := range map[string]string{"own": "<nil>", "": "set KVSH_SENTINEL_PASSWORD", "wrong": "refused the password"} {
-			db := connect(t, "redis://"+user+sentinel.Addr()+"/app?sentinel=main", store.Connection{Password: "servers", SentinelPassword: password})
+			db := connect(t, "redis://"+user+sentinel.Addr()+"/app?sentinel=main&loss=allow", store.Connection{Password: "servers", SentinelPassword: password})
 			if err := engine.Set(t.Context(), db, "a", nil); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("as %q with the password %q, Set() = %v, want %s", user, password, err, want)
 			}
@@ -183,7 +183,7 @@ func TestCertificateAfterRedirect(t *testing.T) {
 // A Watch notices that the data is gone even if no connection breaks, and even if the revisions have been used again.
 func TestWatchNoticesAnotherHistory(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	for _, rewritten := range []int{0, 1, 2} {
 		server.Ask("flushall")
 		db := open(t, server, "app", store.Options{})

@@ -33,7 +33,7 @@ type client struct {
 	store.Connection
 	username  string
 	secure    *tls.Config       // nil without TLS
-	acks      int               // how many replicas must have a transaction or a lock before it counts
+	urlAcks   int               // the option acks=N, or 0; see acks.go
 	checkConn func(*conn) error // vets each new connection to a server
 
 	// hosts are the servers in the database's address. If masterName is set, they are sentinels
@@ -58,6 +58,7 @@ type client struct {
 	sentinelAskedAt time.Time       // when a sentinel was last asked for the master
 	hasMetMaster    bool            // a server that was the master has answered
 	server          serverInfo      // of the server that has last answered INFO
+	head            headSummary     // of the head that was read last
 	told            map[string]bool // the notices that the user has been given
 }
 
@@ -110,7 +111,7 @@ func sizeOf(command []any) (size int) {
 
 // forWrites returns the pipeline for commands that may have to wait for replicas.
 func (c *client) forWrites() *pipeline {
-	if c.acks > 0 {
+	if c.acks() > 0 {
 		return &c.replicated
 	}
 	return &c.shared

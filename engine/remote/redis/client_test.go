@@ -21,7 +21,7 @@ func TestIgnorantSentinel(t *testing.T) {
 	t.Parallel()
 	c := redistest.StartSentinels(t)
 	ignorant := redistest.StartSentinel(t, "")
-	if err := engine.Set(t.Context(), openAt(t, ignorant.Addr()+","+redistest.Addrs(c.Sentinels)+"/app?sentinel=main", store.Options{}), "a", nil); err != nil {
+	if err := engine.Set(t.Context(), openAt(t, ignorant.Addr()+","+redistest.Addrs(c.Sentinels)+"/app?sentinel=main&acks=1", store.Options{}), "a", nil); err != nil {
 		t.Errorf("Set() = %v", err)
 	}
 }
@@ -32,7 +32,7 @@ func TestAddressOfAnotherMaster(t *testing.T) {
 	t.Parallel()
 	master, replica := redistest.StartPair(t)
 	relay := storetest.NewRelay(t, master.Addr())
-	writer, reader := openAt(t, relay.Addr+"/app", store.Options{}), openAt(t, relay.Addr+"/app", store.Options{})
+	writer, reader := openAt(t, relay.Addr+"/app?loss=allow", store.Options{}), openAt(t, relay.Addr+"/app", store.Options{})
 	if err := engine.Set(t.Context(), writer, "a", []byte("1")); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestAddressOfAnotherMaster(t *testing.T) {
 func TestMoving(t *testing.T) {
 	t.Parallel()
 	c := redistest.StartCluster(t, redistest.NoFailover)
-	db := openAt(t, redistest.Addrs(c.Servers)+"/moving", store.Options{})
+	db := openAt(t, redistest.Addrs(c.Servers)+"/moving?loss=allow", store.Options{})
 	if err := engine.Set(t.Context(), db, "a", []byte("1")); err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func TestReplacedWithoutKnowing(t *testing.T) {
 	t.Parallel()
 	old, replica := redistest.StartPair(t)
 	sentinel := redistest.StartSentinel(t, fmt.Sprintf("sentinel monitor main 127.0.0.1 %d 1\n", old.Port))
-	b, err := Open("redis://"+sentinel.Addr()+"/app?sentinel=main", store.Connection{})
+	b, err := Open("redis://"+sentinel.Addr()+"/app?sentinel=main&loss=allow", store.Connection{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestReplacedWithoutKnowing(t *testing.T) {
 func TestUser(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	server.Ask("acl", "setuser", "ada", "on", ">secret", "~*", "+@read")
+	server.Ask("acl", "setuser", "ada", "on", ">secret", "~*", "+@read", "+info")
 	for password, want := range map[string]string{"": "needs a password: set KVSH_PASSWORD", "secret": "'eval'"} {
 		b, err := Open("redis://ada@"+server.Addr()+"/app", store.Connection{Password: password})
 		if err != nil {
@@ -215,28 +215,6 @@ func TestLonelyReplica(t *testing.T) {
 	defer b.Close()
 	if _, err := b.Head(t.Context()); !errors.Is(err, remote.ErrCutOff) {
 		t.Errorf("Head() = %v, want %v", err, remote.ErrCutOff)
-	}
-}
-
-// A new database on a server that keeps no append-only file comes with a warning.
-func TestAppendOnly(t *testing.T) {
-	t.Parallel()
-	for appends, want := range map[string]int{"yes": 0, "no": 1} {
-		warnings := 0
-		b, err := Open("redis://"+redistest.Start(t, "--appendonly", appends).Addr()+"/app", store.Connection{Notice: func(engine.Notice) { warnings++ }})
-		if err != nil {
-			t.Fatal(err)
-		}
-		db := store.New(b, store.Options{})
-		defer db.Close()
-		for range 2 {
-			if err := engine.Set(t.Context(), db, "a", nil); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if warnings != want {
-			t.Errorf("with appendonly %s there are %d warnings, want %d", appends, warnings, want)
-		}
 	}
 }
 

@@ -74,6 +74,7 @@ func testLost(t *testing.T, c *redistest.Cluster) {
 		}
 	}
 	must(engine.Set(ctx, safe, "a", nil))
+	must(safe.SetSetting(ctx, "acks", "0")) // Otherwise plain would wait for the replica too.
 	var begun []engine.OpenTx
 	c.ReplaceWithout("lost", func() {
 		must(engine.Set(ctx, plain, "a", []byte("lost")))
@@ -112,6 +113,10 @@ func testLostLater(t *testing.T, c *redistest.Cluster) {
 		t.Fatal(err)
 	}
 	db := store.New(&resendingBackend{b, func() {}, func() {
+		// Otherwise the next writer would wait for the replica too.
+		if err := b.SetSetting(t.Context(), "acks", "0"); err != nil {
+			t.Error(err)
+		}
 		c.ReplaceWithout("later", func() {
 			if err := engine.Set(t.Context(), openAt(t, address, store.Options{}), "b", nil); err != nil {
 				t.Error(err)

@@ -82,25 +82,15 @@ func (b *backend) Commit(ctx context.Context, t *store.Transaction) (store.Answe
 	case statusRefused:
 		t.NoteLoss()
 	case statusCommitted:
-		b.afterCommit(t, v.rev)
+		if t.Turn != nil && v.rev == t.Turn.After+1 {
+			b.turns.recordUse()
+		}
 	case statusGranted:
 		b.acceptTurn(t, v.turn, v.rev)
 	case statusWaiting:
 		b.awaitTurn(ctx, v.turn, v.rev, v.turnLeft)
 	}
-	return store.Answer{Committed: v.status == statusCommitted, Waited: v.status == statusWaiting, Rev: v.rev, Again: b.acks > 0}, nil
-}
-
-// afterCommit records whether the commit of revision rev has used its turn. After the first commit
-// of a database, it warns if the server has no append-only file.
-func (b *backend) afterCommit(t *store.Transaction, rev engine.Rev) {
-	if t.Turn != nil && rev == t.Turn.After+1 {
-		b.turns.recordUse()
-	}
-
-	if rev == 1 && b.serverInfo().lacksAOF {
-		b.tell("the server can lose the newest writes if it crashes: appendonly is set to no")
-	}
+	return store.Answer{Committed: v.status == statusCommitted, Waited: v.status == statusWaiting, Rev: v.rev, Again: b.acks() > 0}, nil
 }
 
 // commitCommand returns the command that runs commit.lua. The named arguments are followed by the
@@ -127,7 +117,7 @@ func (b *backend) commitCommand(t *store.Transaction, oldBytes storedBytes) []an
 		{"afterLow", t.After & 0xffff},
 		{"author", t.Author},
 		{"message", t.Message},
-		{"acks", b.acks}, // how many replicas there must be
+		{"acks", b.acks()}, // how many replicas there must be
 		{"turnTime", turnTime.Milliseconds()},
 		{"turnGap", b.turnRequestFor(t)},
 		{"ownTurn", ownTurn},     // the turn that the caller holds, or ""
@@ -204,7 +194,7 @@ func unknownOutcome(cause error) error {
 	return fmt.Errorf("%w: %w", engine.ErrUnknownOutcome, cause)
 }
 
-// replicate is the followUp of commit.lua. After a commit, it waits until b.acks replicas have it,
+// replicate is the followUp of commit.lua. After a commit, it waits until enough replicas have it,
 // and records its position for detectRollback.
 func (b *backend) replicate(cn *conn, answer any) error {
 	// The script may have committed even if its answer is malformed. Failing here makes such an
@@ -214,7 +204,7 @@ func (b *backend) replicate(cn *conn, answer any) error {
 		return err
 	}
 
-	if b.acks > 0 {
+	if b.acks() > 0 {
 		if err := b.awaitReplicas(cn, "committed it", engine.ErrUnknownOutcome); err != nil {
 			return err
 		}

@@ -245,5 +245,6 @@ end
 if redis.call('EXISTS', keys) == 0 then redis.call('ZADD', keys, 0, '') end
 redis.call('HSET', head, 'rev', string.format('%.0f', rev), 'hi', string.format('%.0f', hi), 'lo', lo)
 redis.call('HSET', head, 'listed', lastChange(head))
+if rev == 1 and acks > 0 then redis.call('HSET', head, 'acks', acks) end -- See acks.go.
 recordEmptiness()
 return {COMMITTED, rev, stamp}

@@ -15,7 +15,7 @@ import (
 // The server checks more missed commits for a large transaction, but leaves many megabytes of them to the client.
 func TestLimitsOfMissedCommits(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	near := open(t, server, "app", store.Options{})
 	for _, c := range []struct{ size, missed, missedSize, tries int }{{1, 100, 1, 1}, {1, 300, 1, 2}, {100_000, 300, 1, 1}, {100_000, 10, 500_000, 2}} {
 		far := &farBackend{Backend: openBackend(t, server.Addr()), rival: func() {}}
@@ -35,7 +35,7 @@ func TestLimitsOfMissedCommits(t *testing.T) {
 // After three lost tries, a write gets a turn unless the database has just had one.
 func TestEarlyTurnOnRedis(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	near := open(t, server, "app", store.Options{})
 	far := &farBackend{Backend: openBackend(t, server.Addr()), age: 300 * time.Millisecond, rival: func() { storetest.Set(t, near, "hits", 1) }}
 	err := store.New(far, store.Options{}).Update(t.Context(), func(tx engine.Tx) error { return storetest.Replace(tx, "hits") })
@@ -59,7 +59,7 @@ func TestEarlyTurnOnRedis(t *testing.T) {
 
 func TestStallsOnRedis(t *testing.T) {
 	t.Parallel()
-	relay := storetest.NewRelay(t, redistest.Start(t, "--appendonly", "no").Addr())
+	relay := storetest.NewRelay(t, redistest.Start(t, "--appendfsync", "no").Addr())
 	b := openBackend(t, relay.Addr)
 	storetest.ReadBesideUpload(t, store.New(b, store.Options{}), relay)
 	storetest.TTLAfterStall(t, b)
@@ -69,7 +69,7 @@ func TestStallsOnRedis(t *testing.T) {
 // is too high makes it refuse a small entry at the same point.
 func TestRefusedLogEntryChangesNoKey(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	db := open(t, server, "app", store.Options{})
 	storetest.Set(t, db, "a", 1)
 	server.Ask("xsetid", "kvsh:{app}:log", "9-0")
@@ -85,7 +85,7 @@ func TestRefusedLogEntryChangesNoKey(t *testing.T) {
 // An expiry that is too distant to count in milliseconds does not delete the key.
 func TestExpiryBeyondMilliseconds(t *testing.T) {
 	t.Parallel()
-	db := open(t, redistest.Start(t, "--appendonly", "no"), "app", store.Options{})
+	db := open(t, redistest.Start(t, "--appendfsync", "no"), "app", store.Options{})
 	never := time.Unix(1<<62, 0)
 	if err := db.Update(t.Context(), func(tx engine.Tx) error { return tx.SetExpiring("a", nil, never) }); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"kvsh/engine/remote/store"
 )
 
-// With the option acks=N, a write counts only once N replicas have it. Suppose that an import
+// With acks=N (acks.go), a write counts only once N replicas have it. Suppose that an import
 // reaches the master, fails for lack of replicas, and is run again. The second run finds nothing to
 // change and commits nothing, yet the user takes its success to mean that the data is safe. So the
 // store calls Confirm after a write that changes nothing.
@@ -30,17 +30,17 @@ func (b *backend) Confirm(ctx context.Context, rev engine.Rev, stamp engine.Stam
 	isKnown := p == b.safe || p == b.awaited
 	b.awaited = p
 	b.mu.Unlock()
-	if b.acks == 0 || isKnown {
+	if b.acks() == 0 || isKnown {
 		return
 	}
 
 	replicas, err := b.countCurrentReplicas(ctx)
 	// A user who may not write cannot have made an earlier try, and needs no warning.
 	cannotWrite := errors.Is(err, engine.ErrReadOnly)
-	if replicas >= b.acks || cannotWrite {
+	if replicas >= b.acks() || cannotWrite {
 		return
 	}
-	text := fmt.Sprintf("nothing changed, but a failover could lose revision %d: only %d of %d replicas confirmed it", rev, replicas, b.acks)
+	text := fmt.Sprintf("nothing changed, but a failover could lose revision %d: only %d of %d replicas confirmed it", rev, replicas, b.acks())
 	b.notify(engine.Notice{Kind: engine.NoticeWarning, Text: text})
 }
 
@@ -55,7 +55,7 @@ func (b *backend) countCurrentReplicas(ctx context.Context) (int, error) {
 	// write that changes nothing.
 	var replicas int64
 	wait := func(cn *conn, _ any) error {
-		answer, err := cn.wait(b.acks, confirmTime)
+		answer, err := cn.wait(b.acks(), confirmTime)
 		replicas, _ = answer.(int64)
 		return err
 	}

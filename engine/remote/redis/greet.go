@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/remote"
 	"kvsh/engine/remote/store"
 )
 
@@ -38,7 +39,8 @@ func (c *client) greet() []greeting {
 // roleCheckInterval. A master may have become a replica, and a replica may have lost its master.
 // The caller has locked mu.
 func (c *client) greetAgain() []greeting {
-	if c.server.servesAsReplica {
+	// Until the database exists, CheckCreate must see what the user has changed after a refusal.
+	if c.server.servesAsReplica || !c.head.exists {
 		return []greeting{c.roleCheck(), c.infoCheck()}
 	}
 	return []greeting{c.roleCheck()}
@@ -135,12 +137,9 @@ func (c *client) checkRole(answer any, err error) error {
 	return nil
 }
 
-// A serverInfo is what the client has learned from INFO. If the user may not run INFO, only
-// hasAnswered is set.
+// A serverInfo is what the client has learned from INFO.
 type serverInfo struct {
-	hasAnswered    bool
-	lacksAOF       bool   // the server has no append-only file
-	evictingPolicy string // see evictingPolicy
+	risks remote.Risks
 
 	// servesAsReplica means that the server is a replica that answers reads itself. A replica in a
 	// cluster redirects them to its master instead.
@@ -164,9 +163,7 @@ func (c *client) checkInfo(answer any, err error) error {
 	}
 	text, _ := answer.(string)
 	server := serverInfo{
-		hasAnswered:     true,
-		lacksAOF:        infoField(text, "aof_enabled") == "0",
-		evictingPolicy:  evictingPolicy(text),
+		risks:           risksIn(text),
 		servesAsReplica: infoField(text, "role") == "slave" && infoField(text, "cluster_enabled") != "1",
 	}
 

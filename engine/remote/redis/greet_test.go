@@ -73,8 +73,8 @@ func TestCheckInfo(t *testing.T) {
 	} {
 		cl := &client{ReadsCutOffReplica: c.rescues}
 		err := cl.checkInfo(strings.ReplaceAll(c.fields, " ", "\r\n"), nil)
-		if err != c.want || cl.server.evictingPolicy != c.wantPolicy {
-			t.Errorf("%+v: checkInfo() = %v, and the policy is %q", c, err, cl.server.evictingPolicy)
+		if err != c.want || cl.server.risks.EvictingPolicy != c.wantPolicy {
+			t.Errorf("%+v: checkInfo() = %v, and the policy is %q", c, err, cl.server.risks.EvictingPolicy)
 		}
 	}
 }

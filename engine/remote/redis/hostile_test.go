@@ -52,7 +52,7 @@ func TestHostileAnswers(t *testing.T) {
 		"endless text":   "$1000000000000\r\n" + strings.Repeat("a", 1<<16),
 		"numbers":        ":1\r\n",
 		"nothing":        "$-1\r\n",
-		"lists of lists": "*6\r\n*0\r\n*0\r\n*0\r\n*0\r\n*0\r\n*0\r\n",
+		"lists of lists": "*7\r\n*0\r\n*0\r\n*0\r\n*0\r\n*0\r\n*0\r\n*0\r\n",
 		"a web server":   "HTTP/1.1 400 Bad Request\r\n\r\n",
 		"empty lines":    "\r\n\n",
 	} {

@@ -13,7 +13,7 @@ import (
 // so a step that is sent twice counts once, and no step can follow one that a failover has lost.
 
 // Install implements store.Backend. It returns store.ErrInterleaved if the database is not as the
-// previous step has left it. With acks=N, it waits for the replicas as a commit does.
+// previous step has left it. It waits for the replicas as a commit does.
 func (b *backend) Install(ctx context.Context, step *store.Step) error {
 	// Forget the commits that detectRollback looks for, because the step may remove them from the
 	// log. During a restore, the chain of steps detects a loss instead.
@@ -24,7 +24,7 @@ func (b *backend) Install(ctx context.Context, step *store.Step) error {
 	// The script answers 1 if it has applied the step, and 0 if it has rejected it.
 	const applied = int64(1)
 	replicate := func(cn *conn, answer any) error {
-		if b.acks == 0 || answer != applied {
+		if b.acks() == 0 || answer != applied {
 			return nil
 		}
 		return b.awaitReplicas(cn, "stored part of the backup", engine.ErrUnknownOutcome)
@@ -36,12 +36,6 @@ func (b *backend) Install(ctx context.Context, step *store.Step) error {
 	if answer != applied {
 		return store.ErrInterleaved
 	}
-
-	// If the step has created the database, give the user the warning that follows a first commit.
-	// The transaction is only a placeholder.
-	if step.Since.Newest == 0 {
-		b.afterCommit(&store.Transaction{Contest: new(store.Contest)}, 1)
-	}
 	return nil
 }
 
@@ -51,7 +45,7 @@ func (b *backend) installCommand(step *store.Step) []any {
 	h := step.Head
 	args := []any{
 		step.ID, step.After, fmt.Sprintf("%d %s", step.Since.Newest, stampText(step.Since.Stamp)), store.UnfinishedKey,
-		step.Clears, step.Ends, b.acks, h.Newest, h.Stamp >> 16, h.Stamp & 0xffff, h.First, max(h.Trimmed.UnixMilli(), 0),
+		step.Clears, step.Ends, b.acks(), h.Newest, h.Stamp >> 16, h.Stamp & 0xffff, h.First, max(h.Trimmed.UnixMilli(), 0),
 		len(step.Versions), len(step.Records),
 	}
 

@@ -13,6 +13,7 @@
 local data, keys, gone, log, head = unpack(KEYS)
 local id, after, since, marker = unpack(ARGV, 1, 4)
 local clears, ends = ARGV[5] == 'true', ARGV[6] == 'true'
+local acks = tonumber(ARGV[7])
 local versions = 15
 local records = versions + 4 * ARGV[13]
 local settings = records + 6 * ARGV[14]
@@ -35,7 +36,7 @@ local function isEvicted()
   return lacksKeys() or ends and #redis.call('XRANGE', log, ARGV[11], ARGV[11]) == 0
 end
 if isEvicted() then return server.error_reply('part of the database is missing, probably evicted; restore a backup under another name') end
-local refusal = tooFewReplicas(tonumber(ARGV[7]))
+local refusal = tooFewReplicas(acks)
 if refusal then return refusal end
 
 -- Redis checks maxmemory only at the first write of a script, and never for DEL.
@@ -49,7 +50,7 @@ else
 end
 redis.call('HDEL', head, 'empty')
 if ARGV[8] == '0' then
-  redis.call('HDEL', head, 'rev', 'hi', 'lo', 'first', 'trimmed', 'listed', 'expiries')
+  redis.call('HDEL', head, 'rev', 'hi', 'lo', 'first', 'trimmed', 'listed', 'expiries', 'acks')
   redis.call('HSET', head, 'step', id)
   return 1
 end
@@ -84,6 +85,7 @@ if redis.call('EXISTS', gone) == 0 then redis.call('ZADD', gone, '+inf', '') end
 redis.call('HSET', head, 'step', id, 'rev', ARGV[8], 'hi', ARGV[9], 'lo', ARGV[10], 'first', ARGV[11], 'trimmed', ARGV[12],
   unpack(ARGV, settings))
 redis.call('HSET', head, 'listed', lastChange(head))
+if not exists and acks > 0 then redis.call('HSET', head, 'acks', acks) end -- See acks.go.
 if ends then recordEmptiness() end
 if clears then pcall(function() collectgarbage() end) end -- See trim.lua.
 return 1

@@ -41,8 +41,14 @@ func (b *backend) LockFirst(ctx context.Context, candidates []remote.Candidate, 
 // the holder of each lock afterwards, or "" for a free lock.
 func (b *backend) lock(ctx context.Context, p *pipeline, candidates []remote.Candidate, n int, holder string, d time.Duration,
 ) (holders []string, err error) {
+	if d > 0 {
+		if err := b.learnAcks(ctx, p); err != nil {
+			return nil, err
+		}
+	}
+
 	var keys []string
-	args := []any{holder, d.Milliseconds(), b.acks, n}
+	args := []any{holder, d.Milliseconds(), b.acks(), n}
 	for _, c := range candidates {
 		field := "lock:" + c.Name
 		keys = append(keys, strings.TrimSuffix(b.keys[headKey], "head")+field)
@@ -50,11 +56,11 @@ func (b *backend) lock(ctx context.Context, p *pipeline, candidates []remote.Can
 	}
 	keys = append(keys, b.keys[headKey], b.keys[keysKey])
 
-	// Like a commit, a lock counts only when b.acks replicas have it. A release need not wait for
+	// Like a commit, a lock counts only when enough replicas have it. A release need not wait for
 	// them: if a failover loses the release, the lock expires.
 	replicate := func(cn *conn, answer any) error {
 		holders, _ := answer.([]any)
-		if b.acks == 0 || !slices.Contains(holders, any(holder)) {
+		if b.acks() == 0 || !slices.Contains(holders, any(holder)) {
 			return nil
 		}
 		return b.awaitReplicas(cn, "granted the lock", store.ErrSoon)

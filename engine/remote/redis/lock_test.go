@@ -2,6 +2,7 @@ package redis
 
 import (
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,5 +29,18 @@ func TestRenewalOvertakesASlowBatch(t *testing.T) {
 	}
 	if err := <-renewed; err != nil {
 		t.Error(err)
+	}
+}
+
+// A client whose first command is a lock obeys the setting acks.
+func TestFirstLockObeysStoredAcks(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	if err := openBackend(t, server.Addr()).SetSetting(t.Context(), "acks", "1"); err != nil {
+		t.Fatal(err)
+	}
+	_, err := openBackend(t, server.Addr()).Lock(t.Context(), "job", "me", time.Minute)
+	if err == nil || !strings.Contains(err.Error(), "too few replicas") {
+		t.Errorf("Lock() without a replica = %v, want too few replicas", err)
 	}
 }

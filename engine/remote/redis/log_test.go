@@ -15,7 +15,7 @@ import (
 func TestTrimKeepsKeyWrittenAfterEviction(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	db := open(t, server, "app", store.Options{})
 	storetest.Set(t, db, "other", 1)
 	if err := db.Update(ctx, func(tx engine.Tx) error { return tx.Delete("a") }); err != nil {

@@ -55,7 +55,7 @@ func TestTimeForOldValues(t *testing.T) {
 func TestLargeOldValues(t *testing.T) {
 	t.Parallel()
 	const keys, size = 20, 1 << 20
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	b := openBackend(t, server.Addr())
 	db := store.New(b, store.Options{})
 	for _, deletes := range []bool{false, true} {
@@ -90,7 +90,7 @@ func TestLargeOldValues(t *testing.T) {
 // The script refuses more than 1 GiB of old values without having read them.
 func TestTooManyOldBytes(t *testing.T) {
 	t.Parallel()
-	b := openBackend(t, redistest.Start(t, "--appendonly", "no").Addr())
+	b := openBackend(t, redistest.Start(t, "--appendfsync", "no").Addr())
 	storetest.Set(t, store.New(b, store.Options{}), "k", strings.Repeat("x", 1<<20))
 	c := &store.Transaction{Contest: new(store.Contest), ID: "delete"}
 	for range 1024 { // Repeating one key saves the test a gigabyte.

@@ -27,7 +27,7 @@ func openBackend(t *testing.T, host string) *backend {
 
 func TestTripsOnRedis(t *testing.T) {
 	t.Parallel()
-	relay := storetest.NewRelay(t, redistest.Start(t, "--appendonly", "no").Addr())
+	relay := storetest.NewRelay(t, redistest.Start(t, "--appendfsync", "no").Addr())
 	db := store.New(store.Guarded(openBackend(t, relay.Addr)), store.Options{})
 	storetest.Trips(t, db, relay.Trips, relay.Bytes, 1)
 	storetest.Prefetch(t, db)
@@ -90,7 +90,7 @@ func TestPipeline(t *testing.T) {
 // Concurrent commits whose answers are lost together are each made once.
 func TestConcurrentUpdates(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	b := openBackend(t, server.Addr())
 	db := store.New(b, store.Options{})
 	var writers sync.WaitGroup
@@ -116,7 +116,7 @@ func TestConcurrentUpdates(t *testing.T) {
 // A script goes by its hash if the user may do that, and by its text otherwise, or when the server has dropped it.
 func TestEvalSHA(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	for _, denied := range []string{"-flushall", "-evalsha"} {
 		server.Ask(slices.Concat([]string{"acl", "setuser"}, redistest.ACL(t), []string{denied})...)
 		relay := storetest.NewRelay(t, server.Addr())

@@ -7,4 +7,4 @@ for i, key in ipairs(ARGV) do
   size = size + #(versions[i] or '')
   if size > 2^20 and i >= 2 then break end
 end
-return {redis.call('HMGET', head, 'rev', 'first', 'trimmed', 'id', 'hi', 'lo'), versions}
+return {redis.call('HMGET', head, 'rev', 'first', 'trimmed', 'id', 'acks', 'hi', 'lo'), versions}

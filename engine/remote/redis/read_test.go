@@ -15,7 +15,7 @@ import (
 // Redis disconnects a client whose answer exceeds its output buffer. The user "reader" may not run scripts.
 func TestPrefetchOfLargeValues(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	server.Ask("config", "set", "client-output-buffer-limit", "normal 16mb 0 0")
 	server.Ask("acl", "setuser", "reader", "on", ">PASSWORD", "~*", "+@read")
 	keys, padding := storetest.Keys("k", 40), strings.Repeat("x", 1<<20)
@@ -57,7 +57,7 @@ func TestPrefetchWithoutEval(t *testing.T) {
 // FLUSHALL breaks no connection. A transaction must not mistake what is left for its snapshot.
 func TestReadsFailAfterFlush(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	db := open(t, server, "app", store.Options{})
 	storetest.Set(t, db, "a", 1)
 

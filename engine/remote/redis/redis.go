@@ -30,13 +30,13 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/remote/store"
+	"kvsh/engine/setting"
 )
 
 // waitTime is how long the server may block while it waits for a transaction or for replicas. It
@@ -61,11 +61,12 @@ const (
 // A backend is a database. It implements store.Backend.
 type backend struct {
 	client
+	url   string   // as it was passed to Open
 	keys  []string // the names of the database's keys in Redis
 	turns turnBudget
 
-	allowsEviction bool        // the address has the option eviction=allow
-	lacksScripts   atomic.Bool // the user may not run read.lua
+	allowsLoss   bool        // the address has the option loss=allow
+	lacksScripts atomic.Bool // the user may not run read.lua
 
 	// These fields track the transactions that the server should have, so that their loss in a
 	// failover or a restart is noticed (rollback.go). client.mu guards them.
@@ -87,15 +88,15 @@ var (
 // TLS. It does not connect yet.
 //
 // The option acks=N in an address means that a commit or a lock counts only when N replicas have
-// it. With sentinel=MASTER the hosts are sentinels. With eviction=allow the database may be created
-// on a server that evicts keys (eviction.go).
+// it (acks.go). With sentinel=MASTER the hosts are sentinels. With loss=allow, or its synonym
+// eviction=allow, the database may be created on a server that can lose writes (loss.go).
 func Open(address string, c store.Connection) (store.Backend, error) {
 	a, err := ParseAddress(address)
 	if err != nil {
 		return nil, err
 	}
 
-	b := &backend{Connection: c, username: a.User, hosts: a.Hosts, told: map[string]bool{}}
+	b := &backend{url: address, Connection: c, username: a.User, hosts: a.Hosts, told: map[string]bool{}}
 	b.checkConn = b.detectRollback
 	if a.Scheme == "rediss" {
 		b.secure, err = store.Certificates()
@@ -112,16 +113,19 @@ func Open(address string, c store.Connection) (store.Backend, error) {
 	}
 
 	if a.Options.Has("acks") {
-		b.acks, err = strconv.Atoi(a.Options.Get("acks"))
-		if err != nil || b.acks <= 0 {
+		b.urlAcks, err = setting.ParseAcks(a.Options.Get("acks"))
+		if err != nil || b.urlAcks == 0 {
 			return nil, invalidAddress(address, "acks must be a number of replicas")
 		}
 	}
-	if a.Options.Has("eviction") {
-		b.allowsEviction = a.Options.Get("eviction") == "allow"
-		if !b.allowsEviction {
-			return nil, invalidAddress(address, "the only value of eviction is allow")
+	for _, option := range []string{"loss", "eviction"} {
+		if !a.Options.Has(option) {
+			continue
 		}
+		if a.Options.Get(option) != "allow" {
+			return nil, invalidAddress(address, "the only value of "+option+" is allow")
+		}
+		b.allowsLoss = true
 	}
 	if a.Options.Has("sentinel") {
 		b.masterName = a.Options.Get("sentinel")
@@ -135,7 +139,7 @@ func Open(address string, c store.Connection) (store.Backend, error) {
 // ParseAddress parses an address that Open accepts. The default port depends on whether its hosts
 // are sentinels.
 func ParseAddress(address string) (*store.Address, error) {
-	options := []string{"acks", "eviction", "sentinel"}
+	options := []string{"acks", "eviction", "loss", "sentinel"}
 	a, err := store.ParseAddress(address, serverPort, options...)
 	if err != nil || !a.Options.Has("sentinel") {
 		return a, err
@@ -168,21 +172,21 @@ func (b *backend) Head(ctx context.Context) (store.Head, error) {
 
 // headCommand returns the command whose answer parseHead decodes.
 func (b *backend) headCommand() []any {
-	return []any{"HMGET", b.keys[headKey], "rev", "first", "trimmed", "id", "hi", "lo"}
+	return []any{"HMGET", b.keys[headKey], "rev", "first", "trimmed", "id", setting.Acks, "hi", "lo"}
 }
 
 // headFields is the number of fields that headCommand reads.
-const headFields = 6
+const headFields = 7
 
-// parseHead decodes the head, and records its newest transaction as seen.
+// parseHead decodes the head, remembers its summary, and records its newest transaction as seen.
 func (b *backend) parseHead(answer any) (store.Head, error) {
 	if list, ok := answer.([]any); !ok || len(list) != headFields {
 		return store.Head{}, &store.Error{Text: b.hosts[0] + " is no Redis server", Class: engine.ErrUnavailable}
 	}
 
 	var h store.Head
-	var trimmedMillis uint64
-	numbers := items{&h.Newest, &h.First, &trimmedMillis, &h.ID}
+	var trimmedMillis, acks uint64
+	numbers := items{&h.Newest, &h.First, &trimmedMillis, &h.ID, &acks}
 	if err := decode(answer, numbers); err != nil {
 		return store.Head{}, err
 	}
@@ -199,6 +203,7 @@ func (b *backend) parseHead(answer any) (store.Head, error) {
 		b.tellOfEviction()
 	}
 
+	b.rememberHead(headSummary{wasRead: true, exists: h.Newest > 0, acks: int(acks)})
 	b.advance(&b.seen, position{h.Newest, h.Stamp})
 	return h, nil
 }
@@ -216,7 +221,8 @@ func (b *backend) ID(ctx context.Context) (uint64, error) {
 // awaitReplicas waits until enough replicas have the writes of a connection. If too few have them,
 // the error has the given class, and includes done, a phrase such as "committed it".
 func (b *backend) awaitReplicas(cn *conn, done string, class error) error {
-	answer, err := cn.wait(b.acks, waitTime)
+	acks := b.acks()
+	answer, err := cn.wait(acks, waitTime)
 	if err != nil {
 		// Use %v and not %w. The write has been made, and a wrapped error reply would make the
 		// client conclude that the server has not executed the command.
@@ -227,8 +233,8 @@ func (b *backend) awaitReplicas(cn *conn, done string, class error) error {
 	if err := decode(answer, &replicas); err != nil {
 		return err
 	}
-	if replicas < uint64(b.acks) {
-		text := fmt.Sprintf("%s has %s, but only %d of %d replicas have it", cn.addr, done, replicas, b.acks)
+	if replicas < uint64(acks) {
+		text := fmt.Sprintf("%s has %s, but only %d of %d replicas have it", cn.addr, done, replicas, acks)
 		return &store.Error{Text: text, Class: class}
 	}
 	return nil

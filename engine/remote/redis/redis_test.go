@@ -42,17 +42,17 @@ func TestStore(t *testing.T) {
 	t.Parallel()
 	var servers []*redistest.Server
 	if search.Budget(t) == 0 {
-		servers = append(servers, redistest.Start(t, "--appendonly", "no"))
+		servers = append(servers, redistest.Start(t, "--appendfsync", "no"))
 	} else {
 		servers = redistest.StartCluster(t, redistest.NoFailover).Servers
 		for _, s := range servers {
-			s.Ask("config", "set", "appendonly", "no") // On a busy disk, an fsync can outlast the patience of the client.
+			s.Ask("config", "set", "appendfsync", "no") // On a busy disk, an fsync can outlast the patience of the client.
 		}
 	}
 	n := 0
 	enginetest.Run(t, func(t *testing.T, now func() time.Time) engine.Store {
 		n++
-		return openAt(t, fmt.Sprintf("%s/%d", servers[n%len(servers)].Addr(), n), store.Options{Now: now, Author: "ada"})
+		return openAt(t, fmt.Sprintf("%s/%d?loss=allow", servers[n%len(servers)].Addr(), n), store.Options{Now: now, Author: "ada"})
 	})
 }
 
@@ -65,14 +65,14 @@ func TestKeep(t *testing.T) {
 
 func TestCompact(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	storetest.Compact(t, func(now func() time.Time) *store.Store { return open(t, server, "compact", store.Options{Now: now}) })
 }
 
 // On a full server, overwrites are refused like new keys. Deletes, settings and Compact work, even if the store is synced.
 func TestFullServer(t *testing.T) {
 	t.Parallel()
-	ctx, server := t.Context(), redistest.Start(t, "--appendonly", "no")
+	ctx, server := t.Context(), redistest.Start(t, "--appendfsync", "no")
 	s, other := open(t, server, "full", store.Options{}), local.Memory(local.Options{})
 	defer other.Close()
 	err := errors.Join(engine.Set(ctx, s, "deleted", nil), syncer.Sync(ctx, s, other, syncer.Options{Once: true}))
@@ -105,7 +105,7 @@ func TestFullServer(t *testing.T) {
 
 func TestServerWithoutStreams(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no", "--rename-command", "XADD", "")
+	server := redistest.Start(t, "--appendfsync", "no", "--rename-command", "XADD", "")
 	err := engine.Set(t.Context(), open(t, server, "old", store.Options{}), "a", nil)
 	if err == nil || !strings.Contains(err.Error(), "needs Redis 6.0") {
 		t.Errorf("Set() = %v, want the minimum version", err)
@@ -131,7 +131,7 @@ func TestKeepSynced(t *testing.T) {
 
 func TestTombstones(t *testing.T) {
 	t.Parallel()
-	storetest.Tombstones(t, open(t, redistest.Start(t, "--appendonly", "no"), "tombstones", store.Options{}))
+	storetest.Tombstones(t, open(t, redistest.Start(t, "--appendfsync", "no"), "tombstones", store.Options{}))
 }
 
 func TestProgress(t *testing.T) {

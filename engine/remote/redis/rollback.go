@@ -9,7 +9,7 @@ import (
 
 // A failover can lose the newest commits, because Redis replicates asynchronously. So can a restart
 // from an older copy of the data. To notice that, the backend remembers b.seen, the newest commit
-// that it has made, or has read in the database's header or log. With the option acks=N it also
+// that it has made, or has read in the database's header or log. With acks=N (acks.go) it also
 // remembers b.safe, its own newest commit that N replicas have confirmed. For example, with acks,
 // seen at revision 12 and safe at 10, a new connection may find that the server has these commits
 // up to:
@@ -48,7 +48,7 @@ func (b *backend) detectRollback(cn *conn) error {
 	}
 
 	text := cn.addr + " has lost transactions: it is back with older data"
-	if b.acks > 0 {
+	if b.acks() > 0 {
 		hasAcknowledged, err := b.hasCommit(cn, safe)
 		if err != nil {
 			return err

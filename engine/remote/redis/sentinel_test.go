@@ -15,7 +15,7 @@ func TestSentinelWithQuorumIsPreferred(t *testing.T) {
 	t.Parallel()
 	masters := map[*redistest.Server]string{}
 	start := func(quorum int, more string) *redistest.Server { // Each sentinel is alone, so it reaches only a quorum of 1.
-		master := redistest.Start(t, "--appendonly", "no")
+		master := redistest.Start(t, "--appendfsync", "no")
 		sentinel := redistest.StartSentinel(t, fmt.Sprintf("sentinel monitor main 127.0.0.1 %d %d\n%s", master.Port, quorum, more))
 		masters[sentinel] = master.Addr()
 		return sentinel

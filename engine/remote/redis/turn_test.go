@@ -45,7 +45,7 @@ func (b *farBackend) Commit(ctx context.Context, t *store.Transaction) (store.An
 // Beside a writer that is always faster, a commit takes a few tries. It leaves no turn behind, even if it gives up.
 func TestBesideAFasterWriter(t *testing.T) {
 	t.Parallel()
-	server := redistest.Start(t, "--appendonly", "no")
+	server := redistest.Start(t, "--appendfsync", "no")
 	near := open(t, server, "app", store.Options{})
 	named := func(tx engine.Tx) error { return storetest.Replace(tx, append(storetest.Keys("a", 200), "z")...) }
 	scan := func(tx engine.Tx) error {

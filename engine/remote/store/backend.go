@@ -101,6 +101,9 @@ const LargeRequest = roundTripBytes
 type Confirmer interface {
 	// Confirm waits briefly until the replicas have a revision, and warns the user if they do not confirm it.
 	Confirm(ctx context.Context, rev engine.Rev, stamp engine.Stamp)
+
+	// SettingAndAcks returns a setting and the setting acks in one round trip, as Backend.Setting would.
+	SettingAndAcks(ctx context.Context, name string) (value, acks string, err error)
 }
 
 // A CreationChecker is a Backend whose server may be unfit to keep a new database.

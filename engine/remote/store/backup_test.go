@@ -14,7 +14,7 @@ import (
 
 // Entries yields one revision, whatever is written between its pages, and whether or not the overwritten values fit in memory.
 func TestEntriesBesideWriter(t *testing.T) {
-	server, r := redistest.Start(t, "--appendonly", "no"), search.Rand(t)
+	server, r := redistest.Start(t, "--appendfsync", "no"), search.Rand(t)
 	for _, limit := range []int{1 << 20, 10 << 10} {
 		store.LimitHeldBytes(t, limit)
 		b, err := redis.Open(fmt.Sprintf("redis://%s/db%d", server.Addr(), limit), store.Connection{})

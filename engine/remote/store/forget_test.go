@@ -22,7 +22,7 @@ func (b interruptedRewriter) Rewrite(ctx context.Context, records []store.Record
 func TestInterruptedForgetInventsNoValue(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	b, err := redis.Open("redis://"+redistest.Start(t, "--appendonly", "no").Addr()+"/app", store.Connection{})
+	b, err := redis.Open("redis://"+redistest.Start(t, "--appendfsync", "no").Addr()+"/app", store.Connection{})
 	if err != nil {
 		t.Fatal(err)
 	}

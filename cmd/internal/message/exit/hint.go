@@ -51,8 +51,6 @@ func HintOf(err error) notice.Notice {
 		return notice.Hint("to make it independent", "config", "replica", "off")
 	case errors.Is(err, remote.ErrCutOff):
 		return notice.Hint(`use the master; if it is gone, "snapshot save --history FILE.kvs" rescues the data of the replica`)
-	case errors.Is(err, remote.ErrEvicts):
-		return notice.Hint("set its maxmemory-policy to noeviction; if the data may be lost, add the option eviction=allow to the URL, as in redis://HOST/NAME?eviction=allow")
 	case errors.Is(err, engine.ErrBeforeFirst):
 		return notice.Notice{} // keeping more history would not help
 	case IsSkipped(err):

@@ -61,7 +61,7 @@ var engineCodes = []struct {
 	{engine.ErrNotYet, No},
 	{engine.ErrHistoryGone, No},
 	{engine.ErrUnavailable, IO},
-	{remote.ErrEvicts, Refused},
+	{remote.ErrUnsafe, Refused},
 	{secret.ErrSecret, Refused},
 	{secret.ErrPlainOverSecret, Refused},
 	{secret.ErrWrongIdentity, Refused},
