@@ -75,6 +75,8 @@ func (x *crashExplorer) raceFrom(m *crashMoment, at int) error {
 		if err != nil {
 			return broken("read from call %d to %d: %v", from, r.at, err)
 		}
+		rev = modelRev(db, rev)
+
 		// The reader may also see what is written while it reads.
 		least, most := m.promise(from, false).least, m.promise(r.at, false).most
 		if rev < least || rev > most {

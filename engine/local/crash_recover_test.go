@@ -138,7 +138,7 @@ func (l *crashLook) look(mem *crashfs.FS, tr *crashTrace) (s crashSight, err err
 	if err != nil || made < 1 {
 		return s, broken("Update = %v, %v", made, err)
 	}
-	tr.acked = mem.Ops()
+	tr.acked, made = mem.Ops(), modelRev(w, made)
 	s.writer = made - 1
 	if int(s.writer) >= len(l.model.states) {
 		return s, broken("the write became revision %d, %d were ever begun", made, len(l.model.states)-1)
@@ -196,6 +196,7 @@ func (l *crashLook) read(db *DB, who string) (engine.Rev, error) {
 	if err != nil {
 		return rev, broken("%s: %w", who, err)
 	}
+	rev = modelRev(db, rev)
 	d := l.model.fits(got, rev)
 	// Several recoveries may have been killed before one of them removed the records.
 	for k, newest := l.model.killed, len(l.model.states)-1; d != "" && k != nil && int(rev) >= newest; k = k.killed {
@@ -237,7 +238,7 @@ func (l *crashLook) dig(mem *crashfs.FS, o Options, rev engine.Rev) error {
 	}
 	more := map[string]*fixture.Cell{fixture.UserKey("more"): {Value: "m"}}
 	made, err := fixture.UpdateAll(again, more)
-	if err != nil || made != rev+1 {
+	if err != nil || modelRev(again, made) != rev+1 {
 		return broken("the second write = %v, %v, want revision %d", made, err, rev+1)
 	}
 	next := *l

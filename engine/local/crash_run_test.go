@@ -14,6 +14,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/disk/log"
+	"kvsh/engine/disk/manifest"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/vfs"
 	"kvsh/engine/vfs/crashfs"
@@ -164,7 +165,26 @@ func (c *crashRun) write(db *DB, writes map[string]*fixture.Cell) {
 	c.t.Helper()
 	c.begin()
 	rev, err := fixture.UpdateAll(db, writes)
-	c.ack(writes, rev, err)
+	c.ack(writes, modelRev(db, rev), err)
+}
+
+// modelRev returns the number that the model has for a revision of db. The model counts neither a
+// fork nor the revisions that it skips.
+func modelRev(db *DB, rev engine.Rev) engine.Rev {
+	if rev < engine.MinFork {
+		return rev
+	}
+	man, err := manifest.Read(db.dir)
+	if err != nil {
+		return rev
+	}
+	counted := rev
+	for _, fork := range man.Forks() {
+		if fork.Rev <= rev {
+			counted -= fork.Rev - fork.Previous
+		}
+	}
+	return counted
 }
 
 func (c *crashRun) load(db *DB, writes map[string]*fixture.Cell) {

@@ -59,7 +59,7 @@ func (db *DB) appendFork(fork log.Record) error {
 	}
 	w.closeLog()
 
-	before := w.mark
+	before, parityBefore := w.mark, *w.parity
 	fork.Prev, fork.Flags = before.Pos.Sum, 0
 	if before.Durable >= before.Pos.Rev {
 		fork.Flags = log.FlagAllDurable
@@ -72,10 +72,11 @@ func (db *DB) appendFork(fork log.Record) error {
 		if fork.DurableBefore() {
 			w.mark.Durable, w.mark.SyncedAt = fork.Rev, db.opts.now().UnixMilli()
 		}
-		err = log.WriteMark(db.dir, &w.markFile, &w.mark)
+		w.parity.Add(before.Pos, encoded, db.opts.sizes.segment)
+		err = w.writeMark(db)
 	}
 	if err != nil {
-		w.mark = before
+		w.mark, *w.parity = before, parityBefore
 		return w.rollBack(db, err)
 	}
 	return w.ensureLogOpen(db)

@@ -176,7 +176,8 @@ func (l *life) loseAndRestore() {
 	l.db = next
 }
 
-var revisionNumbers = regexp.MustCompile(`"(rev|time|stamp)":("[^"]*"|\d+),?`)
+// numbersAndTimes matches the fields in which the database and its twin may differ.
+var numbersAndTimes = regexp.MustCompile(`"(rev|time|message)":("[^"]*"|\d+),?`)
 
 // compare checks the laws, and then tries the other ways to copy the database on a side branch.
 func (l *life) compare() {
@@ -184,7 +185,7 @@ func (l *life) compare() {
 	for _, line := range []string{"hash", "hash --at %d", "diff %d --json", "log %d.. --json", "history k0 --json"} {
 		answer := func(db string, rev int) string {
 			r := l.run(append(words(db), strings.Fields(strings.ReplaceAll(line, "%d", strconv.Itoa(rev)))...)...)
-			return fmt.Sprint(r.status, revisionNumbers.ReplaceAllString(r.out, ""))
+			return fmt.Sprint(r.status, numbersAndTimes.ReplaceAllString(r.out, ""))
 		}
 		if answer(l.db, some.db) != answer(l.twin, some.twin) {
 			l.fail("%q differs from the twin", line)

@@ -94,6 +94,28 @@ func TestRecordRoundTrip(t *testing.T) {
 	}
 }
 
+func TestForkRecord(t *testing.T) {
+	data, _ := (&Record{Rev: 9, Skipped: 5, Flags: FlagAllDurable}).Encode()
+	var r Record
+	if err := r.Parse(data); err != nil || r.Previous() != 3 || r.Flags != FlagAllDurable || len(r.Body) > 0 {
+		t.Errorf("Parse(a fork from 3 to 9) = %+v, %v", r, err)
+	}
+
+	// A Record is reused for the next one.
+	data, _ = (&Record{Rev: 10}).Encode()
+	if err := r.Parse(data); err != nil || r.Previous() != 9 {
+		t.Errorf("Parse(revision 10) = %+v, %v, want it to follow 9", r, err)
+	}
+
+	write := AppendOperation(nil, &Operation{Op: OpDelete, Key: []byte("k")})
+	for _, bad := range []*Record{{Rev: 5, Skipped: 5}, {Rev: 9, Skipped: 5, Count: 1, Body: write}} {
+		data, _ := bad.Encode()
+		if err := r.Parse(data); err == nil {
+			t.Errorf("Parse(%+v) = nil, want an error", bad)
+		}
+	}
+}
+
 // Parse returns an error for a record that is cut off anywhere, or has any bit flipped.
 func TestRecordDamage(t *testing.T) {
 	recs, ops := goldenRecords()
@@ -126,6 +148,8 @@ func FuzzRecord(f *testing.F) {
 		data, _ := AppendRecord(nil, &recs[i], ops[i])
 		f.Add(data)
 	}
+	fork, _ := (&Record{Rev: 9, Skipped: 5}).Encode()
+	f.Add(fork)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) < 4 {
 			return

@@ -255,6 +255,9 @@ func (w *CommitWriter) writeRecord(ctx context.Context, r record) error {
 // It skips that work if the changes are filtered, because the filter rejects hidden writes anyway,
 // and counting them in a large transaction is slow.
 func (w *CommitWriter) visiblePart(ctx context.Context, r record) (_ record, isVisible bool) {
+	if r.Skipped > 0 {
+		return r, w.writesText() // A fork changes nothing, and only explains the numbers to people.
+	}
 	if w.filter.filtersChanges() {
 		return r, true
 	}
