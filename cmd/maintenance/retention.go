@@ -163,19 +163,11 @@ func (r retention) countOld(ctx context.Context, store dbconn.Reader) (int64, er
 
 	// first is the oldest readable state. It does not count, because a local database has already
 	// removed that commit. The exception is revision 1, as long as its commit can still be read.
-	count := int64(last - first)
+	count, err := history.CountCommits(ctx, store, first, last)
 	if first == 1 {
 		if _, err := store.Commit(ctx, first); err == nil {
 			count++
 		}
 	}
-
-	err = store.View(ctx, func(tx engine.Tx) error {
-		forks, err := history.Forks(tx, first, last)
-		for _, fork := range forks {
-			count -= int64(fork.Skipped)
-		}
-		return err
-	})
 	return count, err
 }

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"context"
 	"fmt"
 
 	"kvsh/engine"
@@ -20,13 +21,30 @@ func ForkCommit(previous, rev engine.Rev, stamp engine.Stamp) engine.Commit {
 	}
 }
 
-// Forks calls ForkLister.Forks, if the store may have a fork.
-func Forks(tx engine.Tx, after, upTo engine.Rev) ([]engine.Commit, error) {
+// forksIn calls ForkLister.Forks, if the store may have a fork.
+func forksIn(tx engine.Tx, after, upTo engine.Rev) ([]engine.Commit, error) {
 	lister, ok := tx.(ForkLister)
 	if !ok || tx.Rev() < engine.MinFork {
 		return nil, nil
 	}
 	return lister.Forks(after, upTo)
+}
+
+// CountCommits returns the number of commits in (after, upTo], including forks. Neither revision may
+// be a skipped one.
+func CountCommits(ctx context.Context, store engine.Store, after, upTo engine.Rev) (int64, error) {
+	count := upTo - after
+	if count < engine.MinFork {
+		return int64(count), nil
+	}
+	err := store.View(ctx, func(tx engine.Tx) error {
+		forks, err := forksIn(tx, after, upTo)
+		for _, fork := range forks {
+			count -= fork.Skipped
+		}
+		return err
+	})
+	return int64(count), err
 }
 
 // checkNotSkipped returns an *engine.SkippedError if a fork has skipped one of the revisions. The
@@ -36,7 +54,7 @@ func checkNotSkipped(tx Tx, revs ...engine.Rev) error {
 		if rev == 0 || rev > tx.Rev() {
 			continue
 		}
-		forks, err := Forks(tx, rev-1, rev)
+		forks, err := forksIn(tx, rev-1, rev)
 		if err != nil {
 			return err
 		}

@@ -78,8 +78,8 @@ func WarnOfLostRecords(ctx context.Context, user Warner, store Reader, from, to 
 func hasUnseenLossFrom(ctx context.Context, store Reader, gap engine.Gap, from engine.Rev, listsPlaceholders bool) bool {
 	switch {
 	case gap.OpenEnd:
-		// The lost transactions came after gap.Last, and their revisions are used again. So they
-		// also concern a range that begins directly after the gap.
+		// The lost transactions came after gap.Last. So they also concern a range that begins
+		// directly after the gap.
 		return from <= gap.Last+1
 	case from > gap.Last:
 		return false
