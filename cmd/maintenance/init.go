@@ -36,8 +36,10 @@ func newInit(s *session.Session) *cobra.Command {
 		Short: "Create an empty database",
 		Long: `Creates a database without keys, so that a script can read, lock and back up
 before its first write. If the database exists, nothing changes. Outside strict
-mode, the first write creates a database too, but not on a network drive, where
-only one host at a time may write.
+mode, the first write creates a database too, but not on a network drive.
+
+On a network drive, only one host may write. There, init takes an existing
+database over from its last writer, whose writes are refused from then on.
 
 Run init once, when you set things up. It cannot tell a new database from a lost
 one, so a job that runs it every time would carry on without its data. If there

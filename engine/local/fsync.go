@@ -110,8 +110,9 @@ func (db *DB) onFsyncTimer() {
 // runDeferredFsync takes the locks, and fsyncs the commits that are not on the disk yet.
 func (db *DB) runDeferredFsync() error {
 	err := db.withWriteLock(context.Background(), db.fsyncDeferredCommits)
-	if errors.Is(err, engine.ErrReplaced) {
-		// The directory was renamed or removed, which fsync_replaced.go deals with.
+	_, isTakenOver := errors.AsType[*manifest.OtherHostError](err)
+	if isTakenOver || errors.Is(err, engine.ErrReplaced) {
+		// The directory was renamed, removed or taken over, which fsync_replaced.go deals with.
 		return db.finishAfterReplacement(err)
 	}
 	return err

@@ -19,6 +19,8 @@ import (
 //	the old directory can be reached                     fsync its log
 //	it was removed                                       nothing is left to fsync
 //	it is out of reach, but the new one has the commits  nothing is left to fsync (hasSuccessor)
+//
+// A database that another host has taken over is treated like a renamed one.
 
 // finishAfterReplacement is runDeferredFsync for a database that is no longer at its path.
 // errReplaced is the error that has revealed that. The caller holds no lock.
@@ -60,6 +62,10 @@ func (db *DB) copyOldSegments(errReplaced error) error {
 	info, err := db.dir.Stat(".")
 	if err != nil || !vfs.SameFile(info, db.dirInfo) {
 		return errors.Join(errReplaced, err)
+	}
+
+	if err := db.networkWriter().Check(db.dir); err != nil {
+		return err
 	}
 
 	// Others may have committed since this DB did, so find the end of the log again.

@@ -28,12 +28,19 @@ const (
 // existed. It fails wherever a first write would fail, except that it creates a missing directory
 // in strict mode too. A dry run returns the same errors, as far as they can be predicted without
 // writing.
+//
+// On a network file system, Create also makes this host the writer of the database.
 func (c *Conn) Create(ctx context.Context) (existed bool, err error) {
 	key, _ := c.host.Key()
 	if key.Path == "" {
 		return false, dbpath.ErrNoName
 	}
 	if err := c.CheckWritable(); err != nil {
+		return false, err
+	}
+
+	// Take over first, because a damaged database may not open.
+	if err := c.takeOver(key.Path); err != nil {
 		return false, err
 	}
 
@@ -46,7 +53,18 @@ func (c *Conn) Create(ctx context.Context) (existed bool, err error) {
 	case c.options.DryRun:
 		return false, checkCreatable(key.Path)
 	}
-	return false, c.createNew(ctx)
+	if err := c.createNew(ctx); err != nil {
+		return false, err
+	}
+	return false, c.takeOver(key.Path)
+}
+
+// takeOver calls manifest.TakeOver for a directory, except in a dry run.
+func (c *Conn) takeOver(path string) error {
+	if c.options.DryRun || dbpath.CheckHasFiles(path) != nil {
+		return nil
+	}
+	return manifest.TakeOver(vfs.At(vfs.OS, path))
 }
 
 // acceptExisting returns nil if there is a database, and engine.ErrNoDatabase if there is none.

@@ -71,7 +71,7 @@ func (s Set) Hold(ctx context.Context, name string, wait time.Duration) (*Held, 
 		return nil, engine.ErrReadOnly
 	}
 
-	vfs.WarnOfNetwork(s.Path, s.Note)
+	vfs.VolumeOf(s.Path).WarnOfNetwork(s.Path, s.Note)
 	f, err := lockfile.Take(ctx, s.Path, name, wait)
 	if err != nil {
 		return nil, err
