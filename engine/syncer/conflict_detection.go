@@ -16,8 +16,11 @@ import "bytes"
 //	deleted or expired   a value              lostUpdate
 //	"a"                  "b"                  lostUpdate, unless an Equivalence excuses it
 //	"a" with a TTL       "a" without one      lostUpdate, and likewise the other way round
-//	"a"                  "a"                  noConflict
-//	4 changed to 5       4 changed to 5       lostIncrement, since the sum may have to be 6
+//	"a"                  "a"                  noConflict, unless one is an increment
+//	4 incremented to 5   "5"                  lostIncrement, since the sum may have to be 6
+//
+// A write counts as an increment if it is one, or builds on one, that the other write does not
+// build on. So the two differ in metadata.increment.
 //
 // conflict_history.go rules out some more conflicts, with the help of the store's history.
 
@@ -27,7 +30,7 @@ type conflictKind uint8
 const (
 	noConflict    conflictKind = iota
 	lostUpdate                 // a different value, or a delete
-	lostIncrement              // both sides changed an integer to the same value
+	lostIncrement              // the values are equal, but one write is an increment
 )
 
 // classifyConflict reports what is discarded when winner wins over loser. Both items must have been
@@ -51,13 +54,10 @@ func (s *storeState) classifyConflict(winner, loser *item, canStandIn Equivalenc
 	if !s.differAtMostInValue(winner, loser) {
 		return lostUpdate
 	}
-	if !bytes.Equal(winner.value, loser.value) {
-		if canStandIn.excuses(winner, loser) {
-			return noConflict
-		}
+	if !bytes.Equal(winner.value, loser.value) && !canStandIn.excuses(winner, loser) {
 		return lostUpdate
 	}
-	if mayShareEarlierValue(winner, loser) && isInteger(loser.value) {
+	if winner.increment != loser.increment {
 		return lostIncrement
 	}
 	return noConflict
@@ -68,23 +68,6 @@ func (s *storeState) classifyConflict(winner, loser *item, canStandIn Equivalenc
 func (s *storeState) differAtMostInValue(a, b *item) bool {
 	bothExist := a.exists(s.now) && b.exists(s.now)
 	return bothExist && a.hasExpiry() == b.hasExpiry()
-}
-
-// mayShareEarlierValue reports whether two writes may have started from a common value of the key.
-func mayShareEarlierValue(a, b *item) bool {
-	bothReplacedAWrite := !a.isFirstWrite() && !b.isFirstWrite()
-
-	// The tie-breaker of a version is normally the ID of its store. Copies of one directory have the
-	// same ID, and may share a value that never got metadata, so that its successors look like first
-	// writes.
-	areFromCopiedDirectory := a.tieBreaker == b.tieBreaker
-	return bothReplacedAWrite || areFromCopiedDirectory
-}
-
-// isInteger reports whether a value is a decimal integer, apart from surrounding white space.
-func isInteger(value []byte) bool {
-	digits := bytes.TrimPrefix(bytes.TrimSpace(value), []byte("-"))
-	return len(digits) > 0 && len(bytes.Trim(digits, "0123456789")) == 0
 }
 
 // canConflict reports whether two writes can cause a new conflict, as far as their metadata tells

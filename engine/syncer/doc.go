@@ -91,9 +91,8 @@
 // entry can only cause a false conflict.
 //
 // The version vector never affects which write wins. It only feeds classifyConflict, which decides
-// whether a change was discarded. Equal values do not conflict, with two exceptions: an integer
-// that both sides changed, which may be a lost increment, and a value that expires on only one
-// side.
+// whether a change was discarded. Equal values do not conflict, with two exceptions: an increment,
+// which history.MarkIncrement has marked, and a value that expires on only one side.
 //
 // Up to [MaxConflicts] conflicts are stored in the reserved family .conflicts, normally with the
 // losing value and the author and time of both writes. Both sides of the sync record a conflict,

@@ -110,8 +110,8 @@ const metadataHeaderSize = 17
 //	8       8     tieBreaker
 //	16      1     1 for a tombstone, otherwise 0
 //	17      -     if the id is a hash: family, NUL, key. Otherwise a packedVector, which 0.2.0 did not store
-//	-       -     trailer of uvarints: rev (0 for the revision of the entry itself), expires, priorStamp, destroyedStamp.
-//	              Trailing zeros are left out
+//	-       -     trailer of uvarints: rev (0 for the revision of the entry itself), expires, priorStamp, destroyedStamp,
+//	              and increment, which 2.0.0 did not store. Trailing zeros are left out
 //	-1      1     size of the trailer in bytes
 func (meta *keyedMetadata) encode() []byte {
 	b := make([]byte, metadataHeaderSize, 48)
@@ -127,7 +127,8 @@ func (meta *keyedMetadata) encode() []byte {
 	}
 
 	trailerStart, trailerEnd := len(b), len(b)
-	for _, field := range []uint64{uint64(meta.rev), uint64(meta.expires), uint64(meta.priorStamp), uint64(meta.destroyedStamp)} {
+	fields := []uint64{uint64(meta.rev), uint64(meta.expires), uint64(meta.priorStamp), uint64(meta.destroyedStamp), uint64(meta.increment)}
+	for _, field := range fields {
 		b = binary.AppendUvarint(b, field)
 		if field != 0 {
 			trailerEnd = len(b)
@@ -173,7 +174,7 @@ func decodeMetadata(e *engine.Entry) keyedMetadata {
 
 	// The fields that encode has left out stay zero. A malformed uvarint skips one byte.
 	trailer := body[trailerStart:trailerEnd]
-	var fields [4]uint64
+	var fields [5]uint64
 	for i := 0; i < len(fields) && len(trailer) > 0; i++ {
 		field, size := binary.Uvarint(trailer)
 		fields[i] = field
@@ -183,6 +184,7 @@ func decodeMetadata(e *engine.Entry) keyedMetadata {
 	meta.expires = int64(fields[1])
 	meta.priorStamp = engine.Stamp(fields[2])
 	meta.destroyedStamp = engine.Stamp(fields[3])
+	meta.increment = history.IncrementID(fields[4])
 	return meta
 }
 

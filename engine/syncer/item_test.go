@@ -26,3 +26,19 @@ func TestFarExpiry(t *testing.T) {
 		}
 	}
 }
+
+// The increment is stored after all other fields, so an entry of release 2.0.0 has none.
+func TestMetadataWithoutIncrement(t *testing.T) {
+	const stored = "\x00\x00\x00\x00\x00\x00\x00\x14\x00\x00\x00\x00\x00\x00\x00\x01\x00" + "\x07\x00\x0a\x03"
+	want := keyedMetadata{id: "=\x00k", version: version{20, 1}, priorStamp: 10, rev: 7, metadataRev: 8}
+	entry := engine.Entry{Key: want.id, Value: []byte(stored), Rev: 8}
+	if got := decodeMetadata(&entry); got != want || string(want.encode()) != stored {
+		t.Errorf("decodeMetadata() = %+v, and encode() = %q, want %+v and %q", got, want.encode(), want, stored)
+	}
+
+	want.increment = math.MaxUint32
+	entry.Value = want.encode()
+	if got := decodeMetadata(&entry); got != want {
+		t.Errorf("decodeMetadata() = %+v, want %+v", got, want)
+	}
+}

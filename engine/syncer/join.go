@@ -23,8 +23,8 @@ import (
 // The unpaired keys are looked up by name and visited later, so the visits are not in key order.
 
 // forEachKey calls visit with the state of every key that has a write or sync metadata, until visit
-// returns false. The state is valid only during the call, and may lack the value. A long key, whose
-// metadata id is a hash, may be visited twice.
+// returns false. The state is valid only during the call. It may lack the value, and the result of
+// readIncrement. A long key, whose metadata id is a hash, may be visited twice.
 func (s *storeState) forEachKey(tx engine.Tx, visit func(*keyState) bool) error {
 	nextMetadata, stop := iter.Pull2(scanMetadata(tx, idRange{}))
 	defer stop()

@@ -65,13 +65,6 @@ func (m *merge) recordConflict(incoming *item, local *keyState, v verdict) (conf
 	if kind == noConflict {
 		return conflictAbsent, nil
 	}
-	if kind == lostIncrement {
-		// It is not a lost increment if both sides have only written the old integer again.
-		unchanged, err := isUnchanged(m.tx, local, &incoming.metadata)
-		if err != nil || unchanged {
-			return conflictAbsent, err
-		}
-	}
 
 	if m.conflictCount >= MaxConflicts {
 		return conflictUnrecorded, nil

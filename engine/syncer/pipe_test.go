@@ -192,7 +192,7 @@ func (fixedConn) Close() error                { return engine.ErrUnavailable }
 
 // A client refuses another version of the protocol, even after a banner, and creates no store.
 func TestClientRefusesOtherProtocol(t *testing.T) {
-	for _, output := range []string{"kvsh sync 1\n", "kvsh sync 3\n", "kvsh sync 12\n", "Welcome 1\nkvsh sync 1\n"} {
+	for _, output := range []string{"kvsh sync 1\n", "kvsh sync 2\n", "kvsh sync 4\n", "kvsh sync 12\n", "Welcome 1\nkvsh sync 1\n"} {
 		path := t.TempDir() + "/here.kv"
 		dial := func() (io.ReadWriteCloser, error) { return fixedConn{strings.NewReader(output)}, nil }
 		if err := SyncPipe(t.Context(), openPath(t, path), dial, true, Options{}); !errors.Is(err, ErrOtherProtocol) {
@@ -214,7 +214,7 @@ func testOtherProtocolIsNoOutage(t *testing.T) {
 	var first net.Conn
 	dial := func() (io.ReadWriteCloser, error) {
 		if first != nil {
-			return fixedConn{strings.NewReader("kvsh sync 3\n")}, nil
+			return fixedConn{strings.NewReader("kvsh sync 4\n")}, nil
 		}
 		first = serveInMemory(t, func(bool) (Store, error) { return there, nil }, nil)
 		return first, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 )
 
 // Each key is a last-write-wins register. This file has its rules: which version a write gets, and
@@ -62,6 +63,10 @@ type metadata struct {
 	// destroyedStamp is the stamp of a write that was destroyed in this store before it adopted
 	// this one from another copy. It is never sent.
 	destroyedStamp engine.Stamp
+
+	// increment is the latest increment of the key that the write builds on, or 0 if there is none.
+	// It may be the write itself. Later writes inherit it, so they cannot hide that it was lost.
+	increment history.IncrementID
 
 	rev     engine.Rev   // the revision that holds the write in this store
 	deleted bool         // the write is a tombstone

@@ -72,6 +72,9 @@ func (d *restoreDiff) compareAll() error {
 	d.changedKeys, d.deletedKeys = 0, 0
 
 	err := visitKeys(&d.oldState, d.old, func(old *keyState) error {
+		if err := old.readIncrement(d.old); err != nil {
+			return err
+		}
 		restored, err := d.restoredState.readKey(d.restored, old.keyRef)
 		if err != nil {
 			return err

@@ -2,6 +2,7 @@ package syncer
 
 import (
 	"context"
+	"errors"
 
 	"kvsh/engine"
 	"kvsh/engine/history"
@@ -15,11 +16,16 @@ import (
 // updateAllMetadata scans the whole store, and stores the metadata of every key that needs it.
 func (s *storeEnd) updateAllMetadata(ctx context.Context) error {
 	updateAll := func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
-		err := state.forEachKey(tx, func(k *keyState) bool {
-			return !k.needsUpdate || k.yieldUpdates(tx.Now(), s.keep, yield)
+		var readErr error
+		scanErr := state.forEachKey(tx, func(k *keyState) bool {
+			if !k.needsUpdate {
+				return true
+			}
+			readErr = k.readIncrement(tx)
+			return readErr == nil && k.yieldUpdates(tx.Now(), s.keep, yield)
 		})
 		state.advanceWatermark(tx.Rev())
-		return err
+		return errors.Join(scanErr, readErr)
 	}
 	_, isDone, err := s.tryLoader(ctx, plainSyncMessage, updateAll)
 	if isDone || err != nil {
@@ -100,6 +106,7 @@ func (s *storeEnd) yieldMetadata(tx engine.Tx, k *keyState, yield func(engine.Wr
 	namesItsWrite := k.rev != thisCommit && !k.isResurrected
 	if server, isServer := tx.(serverTx); isServer && namesItsWrite {
 		server.IgnoreChanges(k.split())
+		server.IgnoreChanges(history.IncrementFamily, history.IncrementKey(k.split()))
 	}
 	return !k.needsUpdate || k.yieldUpdates(tx.Now(), s.keep, yield)
 }

@@ -116,8 +116,9 @@ func (meta *metadata) knownWrites() []span {
 }
 
 // setParent records that writer made the write of meta after seeing everything that parent knows.
-// meta.version and meta.priorStamp must be set.
+// That includes the parent's increment. meta.version and meta.priorStamp must be set.
 func (meta *metadata) setParent(parent *metadata, writer uint32) {
+	meta.increment = parent.increment
 	if meta.isFirstWrite() {
 		return
 	}

@@ -21,7 +21,17 @@ type Value struct {
 	Exists  bool
 	Bytes   []byte
 	Expires int64 // Unix time in milliseconds, or 0 if the key never expires
+	Cause   Cause // why a command sets the value; Get leaves it zero
 }
+
+// A Cause says how a new value follows from the old one. A Space may ignore it.
+type Cause uint8
+
+const (
+	Replaced    Cause = iota // any write that is not one of the following
+	Incremented              // an amount other than 0 was added to a number
+	Retimed                  // only the expiry has changed
+)
 
 // An Error is the reply to an invalid command. It begins with a code such as ERR, as clients
 // expect.
@@ -160,9 +170,11 @@ func (c *Call) load(key []byte) (v Value) {
 	return v
 }
 
-func (c *Call) store(key, value []byte, expires int64) {
+func (c *Call) store(key, value []byte, expires int64) { c.storeAs(Replaced, key, value, expires) }
+
+func (c *Call) storeAs(cause Cause, key, value []byte, expires int64) {
 	if c.err == nil {
-		c.err = c.Space.Set(key, Value{Exists: true, Bytes: value, Expires: expires})
+		c.err = c.Space.Set(key, Value{Exists: true, Bytes: value, Expires: expires, Cause: cause})
 	}
 }
 

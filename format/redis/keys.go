@@ -67,7 +67,7 @@ func (c *Call) expire() {
 	ok := old.Exists && !((is["NX"] && !never) || (is["XX"] && never) ||
 		(is["GT"] && (never || at <= old.Expires)) || (is["LT"] && !never && at >= old.Expires))
 	if ok {
-		c.store(c.Words[1], old.Bytes, at)
+		c.storeAs(Retimed, c.Words[1], old.Bytes, at)
 	}
 	c.Reply.Bool(ok)
 }
@@ -76,7 +76,7 @@ func (c *Call) expire() {
 func (c *Call) persist() {
 	old := c.load(c.Words[1])
 	if old.Expires != 0 {
-		c.store(c.Words[1], old.Bytes, 0)
+		c.storeAs(Retimed, c.Words[1], old.Bytes, 0)
 	}
 	c.Reply.Bool(old.Expires != 0)
 }

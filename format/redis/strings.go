@@ -113,9 +113,9 @@ func (c *Call) getEx() {
 	value := c.load(key)
 	switch {
 	case o.hasExpiry() && value.Exists:
-		c.store(key, value.Bytes, c.moment(o.expiryUnit, o.expiryTime))
+		c.storeAs(Retimed, key, value.Bytes, c.moment(o.expiryUnit, o.expiryTime))
 	case o.removesTTL && value.Expires != noExpiry:
-		c.store(key, value.Bytes, noExpiry)
+		c.storeAs(Retimed, key, value.Bytes, noExpiry)
 	}
 	c.value(value)
 }
@@ -335,8 +335,16 @@ func (c *Call) add(amount int64) {
 		return
 	}
 	sum := number + amount
-	c.store(key, strconv.AppendInt(nil, sum, 10), old.Expires)
+	c.storeAs(causeOfSum(amount == 0), key, strconv.AppendInt(nil, sum, 10), old.Expires)
 	c.Reply.Int(sum)
+}
+
+// causeOfSum returns the Cause of a value to which an amount was added.
+func causeOfSum(isAmountZero bool) Cause {
+	if isAmountZero {
+		return Replaced
+	}
+	return Incremented
 }
 
 // For INCRBYFLOAT, Redis calculates with the 80-bit floating-point numbers of Intel processors.
@@ -374,7 +382,7 @@ func (c *Call) incrFloat() {
 	}
 
 	text := formatFloat(sum)
-	c.store(key, []byte(text), old.Expires)
+	c.storeAs(causeOfSum(amount.Sign() == 0), key, []byte(text), old.Expires)
 	c.Reply.Text(text)
 }
 

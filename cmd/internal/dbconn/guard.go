@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/engine/remote/prefetch"
 	"kvsh/format/secret"
 )
@@ -19,6 +20,7 @@ import (
 // To check a write, a guardedTx needs the old value of the key. The first of these rules applies:
 //
 //	the new value is a secret                 no check is needed
+//	the write is the mark of an increment     no check is needed
 //	Get has just found no secret there        no second read is needed
 //	no transaction is open across commands    read the key in the command's transaction
 //	the open transaction has written the key  read the key in that transaction
@@ -105,7 +107,7 @@ func (tx *guardedTx) SetExpiring(key string, value []byte, at time.Time) error {
 func (tx *guardedTx) check(key string, value []byte) error {
 	isKnownPlain := key == tx.plainKey
 	tx.plainKey = ""
-	if isKnownPlain || secret.Is(value) {
+	if isKnownPlain || secret.Is(value) || tx.family == history.IncrementFamily {
 		return nil
 	}
 	if tx.conn.tx == nil || tx.conn.tx.queued.has(tx.family, key) {

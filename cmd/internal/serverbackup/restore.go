@@ -126,7 +126,7 @@ func (r *serverRestore) create(ctx context.Context, withHistory bool) error {
 func (r *serverRestore) image(ctx context.Context, withHistory bool) (image *transfer.Image, err error) {
 	image = &transfer.Image{Rev: r.info.Rev, Stamp: r.info.Stamp, Fork: r.fork, Keep: r.keep, Identity: r.identity}
 	if !withHistory {
-		isWanted := liveUserKeysAnd(history.SyncFamily, history.ConflictFamily)
+		isWanted := liveUserKeysAnd(history.SyncFamily, history.ConflictFamily, history.IncrementFamily)
 		image.Newest = func(put putEntry) error { return r.copyKeys(ctx, isWanted, put) }
 		return image, nil
 	}

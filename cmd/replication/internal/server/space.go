@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/format/redis"
 	"kvsh/format/secret"
 )
@@ -82,13 +83,24 @@ func (c *conn) set(db int, key []byte, v redis.Value) error {
 	}
 
 	tx, err := c.family(db)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case v.Expires == 0:
-		return tx.Set(string(key), v.Bytes)
 	}
-	return tx.SetExpiring(string(key), v.Bytes, time.UnixMilli(v.Expires))
+	w := engine.Write{Key: string(key), Value: v.Bytes}
+	if v.Expires != 0 {
+		w.Expires = time.UnixMilli(v.Expires)
+	}
+
+	switch v.Cause {
+	case redis.Incremented:
+		err = history.MarkIncrement(tx, c.familyName(db), w.Key, w.Expires)
+	case redis.Retimed:
+		err = history.RetimeIncrement(tx, c.familyName(db), w.Key, w.Expires)
+	}
+	if err != nil {
+		return err
+	}
+	return w.Apply(tx)
 }
 
 // Delete implements redis.Space.
