@@ -22,9 +22,10 @@ const BatchSize = 500
 
 // Keys announces that some keys of the column family of tx will be read next. Announce keys that
 // will only be written too, because package dbconn reads their old values to keep plain text from
-// replacing a secret. Keys does nothing for a single key, or if tx is not a Tx.
+// replacing a secret. A single key only accompanies the first read of the transaction, which may be
+// in another family. Keys does nothing if tx is not a Tx.
 func Keys(tx engine.Tx, keys []string) {
-	if p, ok := tx.(Tx); ok && len(keys) > 1 {
+	if p, ok := tx.(Tx); ok && len(keys) > 0 {
 		p.Prefetch(keys)
 	}
 }

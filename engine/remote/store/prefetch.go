@@ -21,6 +21,10 @@ type prefetchState struct {
 	// pending has the internal keys that were given to Prefetch, but have not been fetched yet.
 	pending []string
 
+	// single is the internal key of a Prefetch of only one key, or empty. It is worth no round trip
+	// of its own, so beginWith adds it to the first read.
+	single string
+
 	// err is a failure of the server during a prefetch. The next fetch returns it, because asking
 	// again would double the wait for a server that is gone.
 	err error
@@ -45,6 +49,10 @@ func (t *tx) Prefetch(keys []string) {
 		if engine.CheckKey(key) == nil {
 			ikeys = append(ikeys, internalKey(t.family, key))
 		}
+	}
+	if len(ikeys) == 1 {
+		t.prefetch.single = ikeys[0]
+		return
 	}
 	t.startPrefetch(ikeys)
 }

@@ -83,6 +83,9 @@ func (t *tx) beginWith(ikeys []string, need Need) error {
 	}
 
 	if len(ikeys) > 0 {
+		if single := t.prefetch.single; single != "" && !slices.Contains(ikeys, single) {
+			ikeys = append(slices.Clip(ikeys), single)
+		}
 		head, versions, err := t.store.backend.Read(t.ctx, ikeys, need)
 		if err == nil && head.First <= head.Newest {
 			t.beginAt(head)
