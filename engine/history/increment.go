@@ -22,7 +22,8 @@ import (
 //	value   the IncrementID of its latest increment, in 4 bytes, big-endian
 //	expiry  that of the counter, but at most KeepEnds after the mark was written
 //
-// Deleting a counter leaves its mark to expire, so that other deletes cost nothing more.
+// Deleting a counter leaves its mark to expire, so that other deletes cost nothing more. So does
+// forget, because a mark has neither the name nor a value.
 
 // IncrementFamily holds the marks of increments.
 const IncrementFamily = ".incr"

@@ -77,20 +77,15 @@ func ConflictHashIn(conflictKey string) string {
 }
 
 // Erasable returns a predicate for the stored keys to erase when the given keys of a family are
-// forgotten. It matches these keys themselves, the keys of their conflicts, and the marks of their
-// increments.
+// forgotten. It matches these keys themselves, and the keys of their conflicts.
 func Erasable(family string, keys []string) func(storedFamily, storedKey string) bool {
-	isKey, isHash, isMark := make(map[string]bool), make(map[string]bool), make(map[string]bool)
+	isKey, isHash := make(map[string]bool), make(map[string]bool)
 	for _, key := range keys {
 		isKey[key] = true
 		isHash[ConflictHash(family, key)] = true
-		isMark[IncrementKey(family, key)] = true
 	}
 	return func(storedFamily, storedKey string) bool {
 		if storedFamily == ConflictFamily && isHash[ConflictHashIn(storedKey)] {
-			return true
-		}
-		if storedFamily == IncrementFamily && isMark[storedKey] {
 			return true
 		}
 		return storedFamily == family && isKey[storedKey]

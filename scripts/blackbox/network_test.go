@@ -192,9 +192,9 @@ func TestTakeoverOfReplicaAndDamage(t *testing.T) {
 	d.refuses("one", "on two 2 a.kv send r.kv")
 	d.allows("on two 2 r.kv init", "on two 2 a.kv send r.kv")
 
-	d.allows("echo damage > a.kv/MANIFEST")
-	d.refuses("one", "on two 2 a.kv repair --apply")
-	d.allows("on two 2 a.kv init", "on two 2 a.kv repair --apply > /dev/null 2>&1", "on two 2 a.kv set k 4")
+	d.allows("printf X | dd of=a.kv/log/00000000000000000001 bs=1 seek=40 conv=notrunc 2> /dev/null")
+	d.refuses("one", "on two 2 a.kv repair --apply --from r.kv")
+	d.allows("on two 2 a.kv init", "on two 2 a.kv repair --apply --from r.kv > /dev/null 2>&1", "on two 2 a.kv set k 4")
 	d.refuses("two", "on one 1 a.kv set k 5")
 
 	// init takes over even a database that it cannot open.

@@ -10,6 +10,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/disk/view"
+	"kvsh/engine/history"
 	"kvsh/engine/remote"
 	"kvsh/engine/repair"
 	"kvsh/engine/syncer"
@@ -45,8 +46,12 @@ func visiblePart(ctx context.Context, s *session.Session, store dbconn.Reader, r
 	if part.Imported > 0 && store != nil {
 		part.Imported -= countHidden(ctx, store, r.Rev)
 	}
+
+	// The mark of an increment is alone only if forget has erased its counter.
+	isOther := func(w engine.Write) bool { return w.Family != history.IncrementFamily }
+	isErased := len(r.Writes) > 0 && !slices.ContainsFunc(r.Writes, isOther)
 	r.Transaction = &part
-	return r, !r.isEmpty()
+	return r, isErased || !r.isEmpty()
 }
 
 // countHidden returns the number of hidden writes in the tables of a large transaction. It returns
