@@ -4,8 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
-	"math"
-	"math/rand/v2"
 	"time"
 
 	"kvsh/engine"
@@ -19,7 +17,7 @@ import (
 // been synced needs it too, for its first sync. A counter has one mark:
 //
 //	key     IncrementKey of the counter
-//	value   the IncrementID of its latest increment, in 4 bytes, big-endian
+//	value   empty if the increment has written the mark; otherwise its IncrementID, big-endian
 //	expiry  that of the counter, but at most KeepEnds after the mark was written
 //
 // Deleting a counter leaves its mark to expire, so that other deletes cost nothing more. So does
@@ -28,7 +26,7 @@ import (
 // IncrementFamily holds the marks of increments.
 const IncrementFamily = ".incr"
 
-// An IncrementID is a random number that tells the increments of a key apart. 0 means none.
+// An IncrementID tells the increments of a key apart. It is a hash of the commit. 0 means none.
 type IncrementID uint32
 
 const incrementIDSize = 4
@@ -40,18 +38,26 @@ func IncrementKey(family, key string) string {
 	return string(sum[:8])
 }
 
-// IncrementIn returns the ID in the entry of a mark, or 0 if there is no mark.
+// IncrementIn returns the ID for the committed entry of a mark, or 0 if there is no mark.
 func IncrementIn(mark *engine.Entry) IncrementID {
-	if len(mark.Value) != incrementIDSize {
+	if mark.Rev == 0 || mark.Deleted {
 		return 0
 	}
-	return IncrementID(binary.BigEndian.Uint32(mark.Value))
+	if len(mark.Value) == incrementIDSize {
+		return IncrementID(binary.BigEndian.Uint32(mark.Value))
+	}
+
+	var commit [24]byte
+	binary.BigEndian.PutUint64(commit[0:], uint64(mark.Rev))
+	binary.BigEndian.PutUint64(commit[8:], uint64(mark.Stamp))
+	binary.BigEndian.PutUint64(commit[16:], mark.Origin)
+	sum := sha256.Sum256(commit[:])
+	return max(IncrementID(binary.BigEndian.Uint32(sum[:])), 1)
 }
 
 // MarkIncrement records that tx increments a key. expires is the expiry of the key, or zero.
 func MarkIncrement(tx engine.Tx, family, key string, expires time.Time) error {
-	id := 1 + rand.Uint32N(math.MaxUint32)
-	return writeIncrementMark(tx, IncrementKey(family, key), binary.BigEndian.AppendUint32(nil, id), expires)
+	return writeIncrementMark(tx, IncrementKey(family, key), nil, expires)
 }
 
 // RetimeIncrement lets the mark of a counter follow a change of its expiry. Call it before tx
@@ -71,6 +77,12 @@ func RetimeIncrement(tx engine.Tx, family, key string, expires time.Time) error 
 	counter, err := tx.In(family).Get(key)
 	if err != nil || counter.Rev != mark.Rev {
 		return err
+	}
+
+	// The mark moves to another commit, so it has to name the increment, unless tx itself makes that.
+	isCommitted := mark.Rev != 0 && mark.Rev <= tx.Rev()
+	if isCommitted {
+		mark.Value = binary.BigEndian.AppendUint32(nil, uint32(IncrementIn(&mark)))
 	}
 	return writeIncrementMark(tx, markKey, mark.Value, expires)
 }
