@@ -256,7 +256,7 @@ func (s *sender) writeSnapshot(ctx context.Context, start commitID) error {
 		_, err = snapshotfile.WriteStream(o, toStream, fill)
 		return err
 	}
-	return s.db.snapshot(ctx, start.rev, SnapshotOptions{isForReplica: true}, save)
+	return s.db.snapshot(ctx, start.rev, SnapshotOptions{NoParity: true, isForReplica: true}, save)
 }
 
 // A snapshotWriter writes the bytes of a snapshot to the stream.

@@ -147,10 +147,12 @@ func (c *checker) verifyTable(ctx context.Context, t *table.Table) {
 	// previousRange has the first and the last key of the previous damaged part. It uses internal
 	// keys, which include the column family, because two families can have keys of the same name.
 	var previousRange [2]string
+	isIntact := true
 	t.Verify(ctx, func(err error, part *table.Part) {
 		if c.ctx.Err() != nil {
 			return
 		}
+		isIntact = false
 		f := tableFault(t, err, part)
 		if part != nil {
 			keyRange := [2]string{string(part.Lo), string(part.Hi)}
@@ -159,6 +161,21 @@ func (c *checker) verifyTable(ctx context.Context, t *table.Table) {
 		}
 		c.addFault(f)
 	})
+
+	if isIntact && errors.Is(t.VerifyParity(ctx), engine.ErrDamaged) {
+		c.addDamagedParity(t.Name)
+	}
+}
+
+func (c *checker) addDamagedParity(file string) {
+	remedy := "compact writes it again"
+	if c.Snapshot {
+		remedy = "save a new snapshot"
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.DamagedParity = append(c.DamagedParity, file)
+	c.addRemark("%s: the data is intact, but its parity is damaged; %s", file, remedy)
 }
 
 // tableFault describes an error that Table.Verify found. part is the damaged part, or nil.

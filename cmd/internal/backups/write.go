@@ -52,7 +52,8 @@ type DB interface {
 	Snapshot(ctx context.Context, path string) (backup.Info, error)
 
 	// SaveSnapshot writes the state of a revision, which may be engine.Newest, to the stream that
-	// o.Begin returns. Set no other option, because the DB decides what the snapshot holds.
+	// o.Begin returns. Set no other option but NoParity, because the DB decides what the snapshot
+	// holds.
 	SaveSnapshot(ctx context.Context, at engine.Rev, o local.SnapshotOptions) (backup.Info, error)
 }
 
@@ -87,6 +88,12 @@ func WritePlain(ctx context.Context, db DB, out io.Writer, at engine.Rev) (backu
 	return db.SaveSnapshot(ctx, at, local.SnapshotOptions{Begin: begin})
 }
 
+// WriteWithoutParity is like WritePlain, for a snapshot that is temporary or will be compressed.
+func WriteWithoutParity(ctx context.Context, db DB, out io.Writer, at engine.Rev) (backup.Info, error) {
+	begin := func(backup.Info) (io.Writer, error) { return out, nil }
+	return db.SaveSnapshot(ctx, at, local.SnapshotOptions{Begin: begin, NoParity: true})
+}
+
 // Write writes a snapshot of db to out, encrypted if there are recipients.
 func Write(ctx context.Context, db DB, out io.Writer, to Recipients) (backup.Info, error) {
 	if len(to) == 0 {
@@ -112,7 +119,7 @@ func encrypt(ctx context.Context, db DB, out io.Writer, to Recipients) (backup.I
 		plaintext, err = age.Encrypt(counted, slices.Concat(Recipients{first}, to[1:])...)
 		return plaintext, err
 	}
-	saved, err := db.SaveSnapshot(ctx, engine.Newest, local.SnapshotOptions{Begin: begin})
+	saved, err := db.SaveSnapshot(ctx, engine.Newest, local.SnapshotOptions{Begin: begin, NoParity: true})
 
 	// Close writes the last chunk. After an error, leave it out, so that a reader sees that the
 	// stream is incomplete.
@@ -142,7 +149,7 @@ func saveCompressed(ctx context.Context, db DB, database, target string) (saved 
 	err = snapshotfile.SaveStream(target, database, func(out io.Writer) (err error) {
 		counted := &countingWriter{Writer: out}
 		z := gzip.NewWriter(counted)
-		saved, err = WritePlain(ctx, db, z, engine.Newest)
+		saved, err = WriteWithoutParity(ctx, db, z, engine.Newest)
 		err = cmp.Or(err, z.Close())
 		saved.Size = counted.n
 		return err

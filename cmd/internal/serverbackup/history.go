@@ -3,7 +3,6 @@ package serverbackup
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
 
 	"kvsh/engine"
@@ -12,6 +11,7 @@ import (
 	"kvsh/engine/disk/snapshotfile"
 	"kvsh/engine/disk/table"
 	"kvsh/engine/history"
+	"kvsh/engine/local"
 	"kvsh/engine/progress"
 	"kvsh/engine/remote/transfer"
 )
@@ -37,9 +37,9 @@ type pendingSnapshot struct {
 	history *transfer.Builder // must be closed
 }
 
-// writeWithHistory writes a snapshot of the revision at, with its history, to the writer that begin
-// returns. It calls begin at most once.
-func (s *Server) writeWithHistory(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error) {
+// writeWithHistory writes a snapshot of the revision at, with its history, to the writer that
+// to.Begin returns. It calls to.Begin at most once.
+func (s *Server) writeWithHistory(ctx context.Context, at engine.Rev, to local.SnapshotOptions) (backup.Info, error) {
 	const maxTries = 10
 	snapshot, err := s.readLog(ctx, at)
 	for try := 1; try < maxTries && errors.Is(err, engine.ErrHistoryGone); try++ {
@@ -50,7 +50,8 @@ func (s *Server) writeWithHistory(ctx context.Context, at engine.Rev, begin func
 	}
 	defer snapshot.history.Close()
 
-	return snapshotfile.WriteStream(snapshot.options, begin, func(out *table.Writer) error {
+	snapshot.options.NoParity = to.NoParity
+	return snapshotfile.WriteStream(snapshot.options, to.Begin, func(out *table.Writer) error {
 		return s.writeContent(ctx, snapshot, out)
 	})
 }

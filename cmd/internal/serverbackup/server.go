@@ -140,7 +140,7 @@ func verifyUnmapped(ctx context.Context, path string) (info backup.Info, err err
 // to.Begin returns.
 func (s *Server) SaveSnapshot(ctx context.Context, at engine.Rev, to local.SnapshotOptions) (backup.Info, error) {
 	if s.WithHistory {
-		return s.writeWithHistory(ctx, at, to.Begin)
+		return s.writeWithHistory(ctx, at, to)
 	}
 	o, err := s.snapshotOptions(ctx, at)
 	if err != nil {
@@ -150,6 +150,7 @@ func (s *Server) SaveSnapshot(ctx context.Context, at engine.Rev, to local.Snaps
 	if err != nil {
 		return backup.Info{}, err
 	}
+	o.NoParity = to.NoParity
 	return snapshotfile.WriteStream(o, to.Begin, func(w *table.Writer) error {
 		return s.eachNewest(ctx, o, func(v table.Version, isInState bool) error {
 			if !isInState {

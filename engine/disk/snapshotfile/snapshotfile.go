@@ -106,9 +106,10 @@ func checkSnapshot(t *table.Table) error {
 	return nil
 }
 
-// checkLooksLikeTable returns ErrNoSnapshot unless a file begins or ends like a table.
+// checkLooksLikeTable returns ErrNoSnapshot unless a file begins or ends like a table, or its parity
+// rebuilds it as one.
 func checkLooksLikeTable(fsys vfs.FS, path string) error {
-	f, err := fsys.Open(path)
+	f, err := vfs.Zeroing{FS: fsys}.Open(path)
 	if err != nil {
 		return err
 	}
@@ -122,6 +123,10 @@ func checkLooksLikeTable(fsys vfs.FS, path string) error {
 	if info.Mode().IsRegular() {
 		if isTable, err := hasTableMagic(f, info.Size()); err != nil || isTable {
 			return err
+		}
+		// In a small snapshot, one sector has both the header and the footer.
+		if isTable, _ := table.Mend(context.Background(), &vfs.Patched{FS: fsys}, path); isTable {
+			return nil
 		}
 		advice = encodingAdvice(f)
 	}
@@ -143,7 +148,7 @@ func encodingAdvice(f io.ReaderAt) string {
 	return ""
 }
 
-// hasTableMagic reports whether a file begins with table.Magic or ends with table.FootMagic. Either
+// hasTableMagic reports whether a file begins with table.Magic or has the footer of a table. Either
 // is enough, so that a snapshot with one damaged end is still recognized as a snapshot.
 func hasTableMagic(f io.ReaderAt, size int64) (bool, error) {
 	var b [8]byte
@@ -152,21 +157,10 @@ func hasTableMagic(f io.ReaderAt, size int64) (bool, error) {
 		return string(b[:size]) == table.Magic[:size], err
 	}
 
-	for _, end := range []struct {
-		offset int64
-		magic  string
-	}{{0, table.Magic}, {size - int64(len(table.FootMagic)), table.FootMagic}} {
-		if end.offset < 0 {
-			continue
-		}
-		if _, err := f.ReadAt(b[:], end.offset); err != nil && !errors.Is(err, io.EOF) {
-			return false, err
-		}
-		if string(b[:]) == end.magic {
-			return true, nil
-		}
+	if _, err := f.ReadAt(b[:], 0); err != nil && !errors.Is(err, io.EOF) {
+		return false, err
 	}
-	return false, nil
+	return string(b[:]) == table.Magic || table.HasFooter(io.NewSectionReader(f, 0, size)), nil
 }
 
 // ManifestOf returns the manifest of a database that only has the table of a snapshot. Its history

@@ -24,7 +24,7 @@ import (
 //	a page of the index          its blocks are lost; the top index gives their range
 //	header, footer or top index  the file is searched for pages (damaged_search.go)
 //
-// table.go describes these parts.
+// table.go describes these parts. A Damaged does not use the parity, so try Mend first.
 type Damaged struct {
 	*Table
 	hasTopIndex bool   // the top index is intact
@@ -123,11 +123,11 @@ func (t *Damaged) Close() {
 func (t *Damaged) Each(ctx context.Context, f func(*Version) error) (err error) {
 	defer CatchFault(&err, debug.SetPanicOnFault(true))
 	switch {
+	case t.hasTopIndex:
+		return t.readByIndex(ctx, f)
 	case t.Data == nil:
 		t.Lost = []Span{{Entries: unknownEntries}}
 		return nil
-	case t.hasTopIndex:
-		return t.readByIndex(ctx, f)
 	}
 	return t.readBySearch(ctx, f)
 }

@@ -16,7 +16,7 @@ const (
 	headerChecksumAt = 60
 )
 
-// The footer. It begins with the size of the file.
+// The footer. It begins with the offset of its own end.
 const (
 	footerIDAt         = 8
 	footerTopAt        = 16

@@ -23,6 +23,8 @@ type tableOutput struct {
 	pageSize int // the size in bytes at which a page of the index ends
 	e        error
 
+	parity *parityWriter // receives every byte that is written; nil if the table has no parity
+
 	buf      []byte // bytes that have not been written yet
 	written  int64  // how many bytes have been written to the file
 	onTheWay int64  // how many of them the system was asked to start sending to the disk
@@ -57,9 +59,21 @@ func (o *tableOutput) flush() {
 	o.buf = o.buf[:0]
 }
 
+// finish writes the buffered bytes, and the parity if the table has any.
+func (o *tableOutput) finish() {
+	o.flush()
+	if parity := o.parity; parity != nil && o.e == nil {
+		o.parity = nil
+		o.write(parity.finish())
+	}
+}
+
 func (o *tableOutput) write(b []byte) {
 	if o.e != nil || len(b) == 0 {
 		return
+	}
+	if o.parity != nil {
+		o.parity.add(b)
 	}
 	var n int
 	n, o.e = o.file.Write(b)

@@ -1,6 +1,10 @@
 package table
 
-import "io"
+import (
+	"io"
+
+	"kvsh/engine/vfs"
+)
 
 // OpenReader is like Open for a table that cannot be mapped, for example because it is decrypted as
 // it is read. Only the parts in use are in memory, and Data is nil.
@@ -12,9 +16,25 @@ import "io"
 // The table supports Info, UserKeys, Iter, Prefetch and Verify. Prefetch and Verify call r only in
 // the goroutine of their caller.
 func OpenReader(r *io.SectionReader, name string) (*Table, error) {
-	t := &Table{Name: name, reader: r, unmap: func() error { return nil }, adviseScan: func() {}}
+	return openReader(r, name, Assigned{}, func() error { return nil })
+}
+
+// openUnmapped is like OpenReader for an open file, which it closes together with the table. Any
+// number of goroutines may read that table.
+func openUnmapped(f vfs.File, name string, as Assigned) (*Table, error) {
+	info, err := f.Stat()
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return openReader(io.NewSectionReader(f, 0, info.Size()), name, as, f.Close)
+}
+
+func openReader(r *io.SectionReader, name string, as Assigned, closeFile func() error) (*Table, error) {
+	t := &Table{Name: name, as: as, reader: r, unmap: closeFile, adviseScan: func() {}}
 	t.refs.Store(1)
 	if err := t.readEnds(); err != nil {
+		t.Release()
 		return nil, err
 	}
 	return t, nil

@@ -1,8 +1,8 @@
 package table
 
 // A Sizer estimates how large an uncompressed table with some versions would be. It divides them
-// into blocks much as a Writer does, but needs only the sizes of their values. It ignores the few
-// hundred bytes that every table has. The zero value is ready to use.
+// into blocks much as a Writer does, but needs only the sizes of their values. It includes the
+// parity. The zero value is ready to use.
 type Sizer struct {
 	block  blockBuilder // the current block, without its values
 	values int          // the total size of the values that block would have
@@ -36,8 +36,13 @@ func (s *Sizer) endBlock() {
 	s.values = 0
 }
 
-// Size returns the size of the table in bytes. Call it after the last Add.
+// Size returns the size of the table in bytes, or 0 if there is no version. Call it after the last
+// Add.
 func (s *Sizer) Size() int64 {
 	s.endBlock()
-	return s.size
+	if s.size == 0 {
+		return 0
+	}
+	const ends = 320 // about the size of the header, the top index, the properties and the footer
+	return sizeWithParity(sectorsUpTo(s.size + ends))
 }

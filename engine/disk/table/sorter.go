@@ -227,7 +227,7 @@ func (s *Sorter) createRun(dir string) (*Writer, error) {
 	if s.Nameless {
 		name = tempname.New()
 	}
-	return NewWriter(s.FS, ospath.Join(dir, name), Options{Kind: KindIngest})
+	return NewWriter(s.FS, ospath.Join(dir, name), Options{Kind: KindIngest, NoParity: true})
 }
 
 // runPages releases the memory pages of a run as the merge moves past them. Otherwise the whole

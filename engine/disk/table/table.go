@@ -8,6 +8,7 @@ package table
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -27,7 +28,7 @@ import (
 //	  offset  size  field
 //	  0       8     0x89 "KVT" CR LF 0x1A LF: detects a transfer in text mode
 //	  8       4     format version, 1
-//	  12      4     flags: bit 0, a snapshot with history
+//	  12      4     flags: bit 0, a snapshot with history; bit 1, parity
 //	  16      8     table id
 //	  24      16    database id
 //	  40      8     time of creation, Unix milliseconds
@@ -62,7 +63,7 @@ import (
 //	properties: see info.go
 //
 //	footer, 64 bytes
-//	  0       8     size of the file
+//	  0       8     offset of the end of the footer
 //	  8       8     table id
 //	  16      8     offset of the top index; the properties follow it
 //	  24      8     length of the top index
@@ -73,6 +74,8 @@ import (
 //	  48      4     format version, 1
 //	  52      4     checksum of the preceding bytes of the footer
 //	  56      8     0x89 "kvt" CR LF 0x1A LF
+//
+//	in a table with parity: zeros, the parity and more checksums; see parity.go
 //
 // The bound of a block is a position, given by a key and a revision. No version of the block is
 // after it, and every version of later blocks is. If the versions of a key continue in the next
@@ -95,7 +98,7 @@ const (
 	pageEntrySize   = 36
 )
 
-// Magic and FootMagic are the first and the last bytes of every table.
+// Magic begins the header of every table, and FootMagic ends its footer.
 const (
 	Magic     = "\x89KVT\r\n\x1a\n"
 	FootMagic = "\x89kvt\r\n\x1a\n"
@@ -156,7 +159,7 @@ type Table struct {
 	unmap func() error
 	refs  atomic.Int64
 
-	reader *io.SectionReader // replaces Data in a table from OpenReader
+	reader *io.SectionReader // replaces Data in a table that cannot be mapped; see OpenReader
 
 	adviseScan func() // turns on the operating system's read-ahead for Data
 
@@ -164,6 +167,8 @@ type Table struct {
 	top     boundList // the top index
 	topOff  int64     // offset of the top index
 	PropOff int64     // offset of the properties
+
+	footerEnd int64 // the size of the file, unless parity follows the footer
 
 	// Each part of the table has a bit, which is set when the part has been verified.
 	pageOK   []atomic.Uint64 // pages of the index
@@ -184,8 +189,12 @@ func Open(fsys vfs.FS, path, name string, as Assigned) (*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() // close the file: a database may have more tables than the limit on open files
-	return mapTable(f, name, as, false)
+	t, err := mapTable(f, name, as, false)
+	if errors.Is(err, vfs.ErrPatched) {
+		return openUnmapped(f, name, as)
+	}
+	f.Close() // A database may have more tables than the limit on open files.
+	return t, err
 }
 
 // mapTable opens the table in an open file. The caller still has to close the file, and may
@@ -236,6 +245,8 @@ func (t *Table) Corrupt(offset int64, reason string) error {
 	return &engine.CorruptError{File: t.Name, Offset: offset, Reason: reason}
 }
 
+const noFooterReason = "the footer is not at the end of the file; it is probably truncated"
+
 // readEnds reads and verifies the two ends of the file: the header at its start, and the top index,
 // the properties and the footer at its end.
 func (t *Table) readEnds() (err error) {
@@ -258,18 +269,22 @@ func (t *Table) readEnds() (err error) {
 	if v := le.Uint32(header[headerVersionAt:]); v != tableVersion {
 		return fmt.Errorf("%s: table format %d: %w", t.Name, v, engine.ErrNewer)
 	}
-	if flags := le.Uint32(header[headerFlagsAt:]); flags&^flagHistory != 0 {
+	flags := le.Uint32(header[headerFlagsAt:])
+	if flags&^(flagHistory|flagParity) != 0 {
 		return fmt.Errorf("%s: table flags %#x: %w", t.Name, flags, engine.ErrNewer)
 	}
 
-	footOff := size - tableFooterSize
+	if t.footerEnd, err = t.locateFooter(flags); err != nil {
+		return err
+	}
+	footOff := t.footerEnd - tableFooterSize
 	foot := t.bytesAt(footOff, tableFooterSize)
 	switch {
 	case string(foot[footerMagicAt:]) != FootMagic:
-		return t.Corrupt(footOff, "the footer is not at the end of the file; it is probably truncated")
+		return t.Corrupt(footOff, noFooterReason)
 	case crc32.ChecksumIEEE(foot[:footerChecksumAt]) != le.Uint32(foot[footerChecksumAt:]):
 		return t.Corrupt(footOff, "checksum mismatch in the footer")
-	case le.Uint64(foot) != uint64(size):
+	case le.Uint64(foot) != uint64(t.footerEnd):
 		return t.Corrupt(footOff, "the size of the file differs from the one in its footer")
 	case le.Uint32(foot[footerVersionAt:]) != tableVersion,
 		le.Uint64(foot[footerIDAt:]) != le.Uint64(header[headerIDAt:]),

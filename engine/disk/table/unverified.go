@@ -143,15 +143,15 @@ func (t *Table) touchesZeroSector(from, to int) bool {
 	return false
 }
 
-// hasFooter reports whether the file ends with its own footer. A file may also happen to end with
-// the footer of a table that is stored in a value, but that footer records another file size.
-func (t *Table) hasFooter() bool {
-	off := len(t.Data) - tableFooterSize
-	if _, err := t.readableEnd(off, len(t.Data)); err != nil {
-		return false
+// hasFooter reports whether the file has its own footer, either before its parity or at its end. A
+// footer that the disk cannot read counts as missing.
+func (t *Table) hasFooter() (ok bool) {
+	var unreadable error
+	defer CatchFault(&unreadable, debug.SetPanicOnFault(true))
+	if _, ok = t.footerInLastSector(); !ok {
+		_, ok = t.footerNearEnd()
 	}
-	foot := t.Data[off:]
-	return string(foot[footerMagicAt:]) == FootMagic && binary.LittleEndian.Uint64(foot) == uint64(len(t.Data))
+	return ok
 }
 
 // MayBeSnapshot reports whether the table may be a snapshot, and so may have compressed blocks. It

@@ -180,7 +180,7 @@ func (v *tableVerifier) checkProperties() {
 	// ones.
 	t := v.table
 	stored := Info{Kind: t.Info.Kind, flags: t.Info.flags}
-	if err := stored.parse(t.bytesAt(t.PropOff, t.size()-tableFooterSize-t.PropOff)); err != nil {
+	if err := stored.parse(t.bytesAt(t.PropOff, t.footerEnd-tableFooterSize-t.PropOff)); err != nil {
 		v.reportCorrupt(t.PropOff, err.Error())
 		return
 	}

@@ -15,6 +15,8 @@ import (
 //	Verify           checks checksums and contents, and calls a function with each fault
 //	VerifyAll        does the same, and returns the first faults as one error
 //	VerifyChecksums  checks the stored bytes, without decompressing them
+//
+// None of them reads past the footer. VerifyParity checks the rest of the file.
 
 // Verify reads every byte of the table, even if it was verified before. It calls report with each
 // fault and the Part (block or page) that has it, or with a nil Part if the fault is elsewhere.

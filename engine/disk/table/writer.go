@@ -45,6 +45,9 @@ type Options struct {
 	Created  int64 // Unix milliseconds
 	Compress bool  // compress runs if that makes them smaller
 
+	// NoParity is for a table that is temporary, or that will be encrypted or compressed as a whole.
+	NoParity bool
+
 	// Only snapshots have these. They are explained in Info.
 	SnapshotRev   engine.Rev
 	SnapshotStamp engine.Stamp
@@ -64,7 +67,10 @@ func (o *Options) Info() Info {
 		Copy: o.Copy, Settings: o.Settings, History: o.History,
 	}
 	if o.History != (History{}) {
-		info.flags = flagHistory
+		info.flags |= flagHistory
+	}
+	if !o.NoParity {
+		info.flags |= flagParity
 	}
 	return info
 }
@@ -120,6 +126,9 @@ func NewWriterOn(fsys vfs.FS, path string, f vfs.File, o Options) *Writer {
 	w := &Writer{fsys: fsys, Path: path, file: f, Options: o, info: o.Info()}
 	w.out = tableOutput{file: f, pageSize: o.pageSize, buf: w.appendHeader(nil)}
 	w.out.compress, w.out.encoding = o.Compress, pipeline.New[*pendingBlock](o.Compress)
+	if w.info.HasParity() {
+		w.out.parity = new(parityWriter)
+	}
 	return w
 }
 
@@ -287,9 +296,9 @@ func (w *Writer) Complete() (Info, error) {
 	topOff := w.out.offset()
 	w.out.put(top)
 	w.out.put(props)
-	w.info.Size = w.out.offset() + tableFooterSize
 	w.out.put(w.footer(topOff, top, props))
-	w.out.flush()
+	w.out.finish()
+	w.info.Size = w.out.offset()
 	if w.e = w.out.e; w.e != nil {
 		return Info{}, w.e
 	}
@@ -308,12 +317,13 @@ func (w *Writer) endVersions() {
 	w.out.finishBlocks()
 }
 
-// footer returns the footer of the table, and sets w.info.Sum to its checksum.
+// footer returns the footer of the table, which must be written next, and sets w.info.Sum to its
+// checksum.
 func (w *Writer) footer(topOff int64, top, props []byte) []byte {
 	header := w.appendHeader(nil)
 	le := binary.LittleEndian
 	b := make([]byte, 0, tableFooterSize)
-	b = le.AppendUint64(b, uint64(w.info.Size))
+	b = le.AppendUint64(b, uint64(w.out.offset()+tableFooterSize))
 	b = le.AppendUint64(b, w.Options.ID)
 	b = le.AppendUint64(b, uint64(topOff))
 	b = le.AppendUint64(b, uint64(len(top)))

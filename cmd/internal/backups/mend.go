@@ -1,0 +1,68 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"kvsh/engine"
+	"kvsh/engine/disk/snapshotfile"
+	"kvsh/engine/vfs"
+)
+
+// A plain snapshot has parity, from which a bad sector can be rebuilt. A restore treats a damaged
+// file that its parity rebuilds in full much like a compressed one, and reads a temporary intact
+// copy. Everything else, such as a listing or pruning, still sees the damage.
+
+// MendedText returns the warning for a restore from the damaged snapshot at path.
+func MendedText(path string) string {
+	return path + " is damaged, but its parity has rebuilt everything in it"
+}
+
+// listForRestore is like List, but also describes the files that need their parity to be opened.
+func listForRestore(dir string) ([]Backup, error) {
+	all, err := List(dir)
+	for i := range all {
+		all[i].readMended(context.Background())
+	}
+	Sort(all)
+	return all, err
+}
+
+// readMended gets the metadata of a file that is too damaged for Read, if its parity rebuilds it.
+func (b *Backup) readMended(ctx context.Context) {
+	if b.Encoding != Plain || !errors.Is(b.Err, engine.ErrDamaged) {
+		return
+	}
+	if mended, ok := snapshotfile.Mend(ctx, b.Path); ok {
+		b.setInfo(mended.Info)
+	}
+}
+
+// Mend reads a source that is a plain snapshot file, and reports whether it is damaged but can be
+// rebuilt. It then sets Copy, unless the source already has a way to be copied.
+func (s *Source) Mend(ctx context.Context) bool {
+	if s.Encoding != Plain {
+		return false
+	}
+	mended, ok := snapshotfile.Mend(ctx, s.Path)
+	if ok && s.Copy == nil {
+		s.Copy = func(_ context.Context, dir string) (*vfs.Unlinked, error) { return mended.Copy(dir) }
+	}
+	return ok
+}
+
+// WithMended calls use with the path of an intact copy of the plain snapshot at path, if that is
+// damaged and can be rebuilt. Otherwise it passes path itself.
+func WithMended(ctx context.Context, path string, use func(path string) error) error {
+	mended, ok := snapshotfile.Mend(ctx, path)
+	if !ok {
+		return use(path)
+	}
+	intact, err := mended.Copy(os.TempDir())
+	if err != nil {
+		return err
+	}
+	defer intact.Close()
+	return use(intact.Path)
+}

@@ -1,0 +1,74 @@
+package repair
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"kvsh/engine/disk/table"
+	"kvsh/engine/ospath"
+	"kvsh/engine/vfs"
+)
+
+// Tables, snapshots and the tail of the log have parity, from which a bad sector can be rebuilt.
+// That is called mending. It changes no file, but yields a file system in which the damaged files
+// read as they were written. A second check, of that file system, shows what damage remains, and a
+// repair works only with that view. So a mended file is held to the same tests as any other.
+
+// A mendedView is a database as it reads after mending.
+type mendedView struct {
+	fsys   vfs.FS
+	report Report   // the result of checking fsys
+	files  []string // the damaged files in which no fault remains, sorted
+}
+
+// mend mends the files in which a check has found faults or damaged parity.
+func mend(ctx context.Context, fsys vfs.FS, damaged *Report, mode checkMode) (mendedView, error) {
+	patched := &vfs.Patched{FS: fsys}
+	isPatched := make(map[string]bool)
+	for _, name := range damaged.tablesToMend() {
+		path := damaged.Path
+		if !damaged.Snapshot {
+			path = ospath.Join(path, name)
+		}
+		if ok, _ := table.Mend(ctx, patched, path); ok {
+			isPatched[name] = true
+		}
+	}
+	if len(isPatched) == 0 {
+		return mendedView{fsys: fsys, report: *damaged}, ctx.Err()
+	}
+
+	report, err := check(ctx, patched, damaged.Path, mode)
+	files := slices.DeleteFunc(slices.Sorted(maps.Keys(isPatched)), func(name string) bool {
+		return !damaged.hasFaultIn(name) || report.hasFaultIn(name)
+	})
+	return mendedView{fsys: patched, report: report, files: files}, err
+}
+
+// tablesToMend returns the tables, or the snapshot, that have a fault or damaged parity.
+func (r *Report) tablesToMend() []string {
+	names := slices.Clone(r.DamagedParity)
+	for _, f := range r.Faults {
+		if r.Snapshot || strings.HasPrefix(f.File, table.Dir+"/") {
+			names = append(names, f.File)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (r *Report) hasFaultIn(file string) bool {
+	return slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.File == file })
+}
+
+// markMendable records in the report of a damaged database what a repair can mend.
+func (r *Report) markMendable(view *mendedView) {
+	r.Mendable = view.report.Verdict != VerdictDamaged
+	for i := range r.Faults {
+		f := &r.Faults[i]
+		isGone := r.Mendable && f.Acknowledged != AcknowledgedNo
+		f.Mendable = isGone || slices.Contains(view.files, f.File)
+	}
+}

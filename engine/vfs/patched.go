@@ -1,0 +1,81 @@
+package vfs
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// A Patched is a file system in which some files read differently than they are stored. It lets
+// ordinary code read a damaged file as it was before the damage, without a copy of that file.
+//
+// A patched file cannot be mapped or linked. A file that is opened for writing is not patched.
+type Patched struct {
+	FS
+	files []patchedEntry
+}
+
+// A Patch returns the content that replaces the stored content of a file.
+type Patch func(stored io.ReaderAt) *io.SectionReader
+
+type patchedEntry struct {
+	info  fs.FileInfo
+	patch Patch
+}
+
+// Add patches the file that info describes, under any of its names. It must not run concurrently
+// with other methods.
+func (p *Patched) Add(info fs.FileInfo, patch Patch) {
+	p.files = append(p.files, patchedEntry{info, patch})
+}
+
+func (p *Patched) Open(name string) (File, error) { return p.apply(p.FS.Open(name)) }
+
+func (p *Patched) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+	f, err := p.FS.OpenFile(name, flag, perm)
+	if flag&(os.O_WRONLY|os.O_RDWR) != 0 {
+		return f, err
+	}
+	return p.apply(f, err)
+}
+
+// apply takes the results of opening a file, and patches the file if it has been added.
+func (p *Patched) apply(f File, err error) (File, error) {
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	for _, entry := range p.files {
+		if SameFile(info, entry.info) {
+			return patchedFile{File: f, info: info, content: entry.patch(f)}, nil
+		}
+	}
+	return f, nil
+}
+
+type patchedFile struct {
+	File
+	info    fs.FileInfo
+	content *io.SectionReader
+}
+
+func (f patchedFile) ReadAt(b []byte, offset int64) (int, error) { return f.content.ReadAt(b, offset) }
+
+func (f patchedFile) Stat() (fs.FileInfo, error) { return resizedInfo{f.info, f.content.Size()}, nil }
+
+func (f patchedFile) Map(int, bool) ([]byte, func() error, error) { return nil, nil, ErrPatched }
+
+// ErrPatched is the error for mapping a patched file.
+var ErrPatched = errors.New("a patched file cannot be mapped")
+
+type resizedInfo struct {
+	fs.FileInfo
+	size int64
+}
+
+func (i resizedInfo) Size() int64 { return i.size }
