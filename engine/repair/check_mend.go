@@ -1,11 +1,14 @@
 package repair
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"maps"
 	"slices"
 	"strings"
 
+	"kvsh/engine/disk/log"
 	"kvsh/engine/disk/table"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
@@ -36,6 +39,11 @@ func mend(ctx context.Context, fsys vfs.FS, damaged *Report, mode checkMode) (me
 			isPatched[name] = true
 		}
 	}
+	if slices.ContainsFunc(damaged.Faults, func(f Fault) bool { return f.isInLog() }) {
+		if name, ok := mendLog(ctx, patched, damaged.Path); ok {
+			isPatched[name] = true
+		}
+	}
 	if len(isPatched) == 0 {
 		return mendedView{fsys: fsys, report: *damaged}, ctx.Err()
 	}
@@ -45,6 +53,23 @@ func mend(ctx context.Context, fsys vfs.FS, damaged *Report, mode checkMode) (me
 		return !damaged.hasFaultIn(name) || report.hasFaultIn(name)
 	})
 	return mendedView{fsys: patched, report: report, files: files}, err
+}
+
+// mendLog patches the damaged segment of the database at path, if the parity in MARK rebuilds it.
+func mendLog(ctx context.Context, fsys *vfs.Patched, path string) (segment string, ok bool) {
+	dir := vfs.At(fsys.FS, path)
+	mended, err := log.Mend(ctx, dir, vfs.BootOf(dir))
+	if mended == nil || err != nil {
+		return "", false
+	}
+	info, err := dir.Stat(mended.File)
+	if err != nil {
+		return "", false
+	}
+	fsys.Add(info, func(io.ReaderAt) *io.SectionReader {
+		return io.NewSectionReader(bytes.NewReader(mended.Content), 0, int64(len(mended.Content)))
+	})
+	return mended.File, true
 }
 
 // tablesToMend returns the tables, or the snapshot, that have a fault or damaged parity.

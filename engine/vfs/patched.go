@@ -16,7 +16,8 @@ type Patched struct {
 	files []patchedEntry
 }
 
-// A Patch returns the content that replaces the stored content of a file.
+// A Patch returns the content that replaces the stored content of a file. stored is nil if only
+// the size is needed.
 type Patch func(stored io.ReaderAt) *io.SectionReader
 
 type patchedEntry struct {
@@ -40,6 +41,26 @@ func (p *Patched) OpenFile(name string, flag int, perm fs.FileMode) (File, error
 	return p.apply(f, err)
 }
 
+func (p *Patched) Stat(name string) (fs.FileInfo, error) {
+	info, err := p.FS.Stat(name)
+	if err != nil {
+		return nil, err
+	}
+	if patch := p.patchOf(info); patch != nil {
+		return resizedInfo{info, patch(nil).Size()}, nil
+	}
+	return info, nil
+}
+
+func (p *Patched) patchOf(info fs.FileInfo) Patch {
+	for _, entry := range p.files {
+		if SameFile(info, entry.info) {
+			return entry.patch
+		}
+	}
+	return nil
+}
+
 // apply takes the results of opening a file, and patches the file if it has been added.
 func (p *Patched) apply(f File, err error) (File, error) {
 	if err != nil {
@@ -50,10 +71,8 @@ func (p *Patched) apply(f File, err error) (File, error) {
 		f.Close()
 		return nil, err
 	}
-	for _, entry := range p.files {
-		if SameFile(info, entry.info) {
-			return patchedFile{File: f, info: info, content: entry.patch(f)}, nil
-		}
+	if patch := p.patchOf(info); patch != nil {
+		return patchedFile{File: f, info: info, content: patch(f)}, nil
 	}
 	return f, nil
 }
@@ -72,10 +91,3 @@ func (f patchedFile) Map(int, bool) ([]byte, func() error, error) { return nil, 
 
 // ErrPatched is the error for mapping a patched file.
 var ErrPatched = errors.New("a patched file cannot be mapped")
-
-type resizedInfo struct {
-	fs.FileInfo
-	size int64
-}
-
-func (i resizedInfo) Size() int64 { return i.size }
