@@ -13,6 +13,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/internal/testhook"
@@ -157,11 +158,11 @@ func (l *life) damageAndRepair() {
 		return
 	}
 	file := files[which%len(files)]
-	size := len(readFile(l.t, file))
+	size := tabletest.FooterEnd(readFile(l.t, file))
 	if size == 0 {
 		return
 	}
-	fixture.Flip(l.t, file, where%int64(size), 0)
+	fixture.Ruin(l.t, file, where%int64(size), 0)
 	l.repair(l.path, repair.Options{})
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/internal/testhook"
@@ -139,8 +140,8 @@ func diffLines(got, want string) string {
 	return b.String()
 }
 
-// If any bit of a snapshot is wrong, Verify returns ErrDamaged, and never says that the file is not
-// a snapshot.
+// If any bit of a snapshot before its parity is wrong, Verify returns ErrDamaged, and never says that
+// the file is not a snapshot.
 func TestVerifyFindsEveryFlippedBit(t *testing.T) {
 	dir, o := localtest.RichDir(t)
 	info := fixture.Snapshot(t, localtest.Open(t, dir, o))
@@ -151,7 +152,8 @@ func TestVerifyFindsEveryFlippedBit(t *testing.T) {
 	if _, err := backup.Verify(t.Context(), nil, info.Path); err != nil {
 		t.Fatalf("Verify = %v", err)
 	}
-	for i := range whole {
+	footerEnd := tabletest.FooterEnd(whole)
+	for i := range footerEnd {
 		for bit := range 8 {
 			whole[i] ^= 1 << bit
 			if _, err := backup.Verify(t.Context(), fixture.ImageFS{Img: fixture.Image{"flipped.kvs": whole}}, "flipped.kvs"); !errors.Is(err, engine.ErrDamaged) {
@@ -160,7 +162,7 @@ func TestVerifyFindsEveryFlippedBit(t *testing.T) {
 			whole[i] ^= 1 << bit
 		}
 	}
-	t.Logf("%d flips", 8*len(whole))
+	t.Logf("%d flips", 8*footerEnd)
 }
 
 // Other files return ErrNoSnapshot. A truncated snapshot returns ErrDamaged.

@@ -17,6 +17,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/disk/log"
 	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
@@ -71,7 +72,7 @@ func (f badSectorFile) Map(size int, whole bool) ([]byte, func() error, error) {
 }
 
 // If a sector of any file cannot be read, only its content is lost. Reads return the right value,
-// or an error with the file. A check reports the file, unless the sector has only the log's parity.
+// or an error with the file. A check reports a fault, unless the sector has only parity.
 // A write removes nothing that was acknowledged, and a repaired database has no faults.
 func TestLawBadSector(t *testing.T) {
 	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
@@ -172,6 +173,9 @@ func TestLawBadSector(t *testing.T) {
 		}
 		isReported := slices.ContainsFunc(report.Faults, func(f repair.Fault) bool { return f.File == name && f.Reason != "" })
 		hasOnlyParity := name == log.MarkFile && bad.page > 0
+		if strings.HasPrefix(name, table.Dir) {
+			hasOnlyParity = slices.Contains(report.DamagedParity, name)
+		}
 		if isReported == hasOnlyParity {
 			t.Errorf("%s: Check finds %+v", place, report.Faults)
 		}
@@ -188,6 +192,9 @@ func TestLawBadSector(t *testing.T) {
 		plan, err := repair.PlanFor(ctx, bad, dir, repair.Options{})
 		if err != nil {
 			t.Fatalf("%s: PlanRepair = %v", place, err)
+		}
+		if pageSize == vfs.PageSize && strings.HasPrefix(name, table.Dir) && plan.LossN > 0 {
+			t.Errorf("%s: the repair loses %+v, want the sector rebuilt from parity", place, plan.Losses)
 		}
 		if _, err := repair.InPlace(ctx, bad, dir, repair.Options{AcceptLoss: plan.LossN}); err != nil {
 			t.Fatalf("%s: Repair = %v", place, err)

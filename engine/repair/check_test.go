@@ -14,6 +14,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/disk/log"
 	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/internal/testhook"
@@ -138,14 +139,22 @@ func TestCheckFindsFlippedBits(t *testing.T) {
 	search.Rounds(t, 100, func(t *testing.T, r *rand.Rand) {
 		name := names[r.IntN(len(names))]
 		path := filepath.Join(dir, name)
-		info, err := os.Stat(path)
+		data, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if info.Size() == 0 {
+		if len(data) == 0 {
 			return
 		}
-		offset, bit := r.Int64N(info.Size()), r.IntN(8)
+		// Most bytes of a small table follow its footer, so pick those only a quarter of the time.
+		// The parity in MARK is optional, and no check reports it.
+		footerEnd, size := int64(dataSize(data)), int64(len(data))
+		if name == log.MarkFile {
+			size = log.MarkSize
+		} else if r.IntN(4) > 0 {
+			size = footerEnd
+		}
+		offset, bit := r.Int64N(size), r.IntN(8)
 		fixture.Flip(t, path, offset, bit)
 		defer fixture.Flip(t, path, offset, bit)
 		rep, err := repair.Check(t.Context(), nil, dir, false)
@@ -153,6 +162,12 @@ func TestCheckFindsFlippedBits(t *testing.T) {
 		case writtenAgain(name) && rep.Verdict == repair.VerdictTorn && rep.Next != "":
 		case err != nil && !errors.Is(err, engine.ErrNewer):
 			t.Errorf("bit %d of byte %d of %s flipped: %v", bit, offset, name, err)
+		case err == nil && offset >= footerEnd:
+			if rep.Verdict != repair.VerdictClean || !slices.Contains(rep.DamagedParity, name) {
+				t.Errorf("bit %d of byte %d of %s flipped: %+v, want only damaged parity", bit, offset, name, rep)
+			}
+		case err == nil && strings.HasPrefix(name, table.Dir) && !rep.Mendable:
+			t.Errorf("bit %d of byte %d of %s flipped: not mendable: %+v", bit, offset, name, rep.Faults)
 		case err == nil && rep.Verdict != repair.VerdictDamaged:
 			t.Errorf("bit %d of byte %d of %s flipped: verdict %s, %+v", bit, offset, name, rep.Verdict, rep.Faults)
 		case err == nil && !hasFault(rep, name):

@@ -83,7 +83,7 @@ func (w *world) damageSegment(r *rand.Rand, path string) {
 			data[from] ^= 1 << r.IntN(8)
 		}
 	}
-	w.store(path, name, data)
+	w.storeDamaged(path, name, data)
 }
 
 func affectsOnlyHistory(faults []repair.Fault) bool {
@@ -159,7 +159,7 @@ func TestRepairDropsBytesBeforeFirstRecord(t *testing.T) {
 	w.write("k")
 	w.compact(time.Hour)
 	name := w.segments(w.path)[0].File()
-	w.store(w.path, name, append([]byte("junk"), w.load(w.path, name)...))
+	w.storeDamaged(w.path, name, append([]byte("junk"), w.load(w.path, name)...))
 	if plan := w.repair(w.path, repair.Options{}); plan == nil || plan.LossN != 0 {
 		t.Errorf("the plan is %+v, want a repair without loss", plan)
 	}
@@ -195,7 +195,7 @@ func TestOnlyHistoryDependsOnWhereDamageEnds(t *testing.T) {
 		path := w.copyOf(w.path)
 		data := w.load(path, segment.File())[:ends[test.lastRev]]
 		clear(data[ends[1]:ends[test.lastZeroed]])
-		w.store(path, segment.File(), data)
+		w.storeDamaged(path, segment.File(), data)
 		if test.hasStaleMark {
 			w.store(path, log.MarkFile, staleMark)
 		}

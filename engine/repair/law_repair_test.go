@@ -164,7 +164,7 @@ func TestRepairValueOfRecords(t *testing.T) {
 	for i := range 10 {
 		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey(fmt.Sprint("after", i)): {Value: "1"}})
 	}
-	fixture.Flip(t, filepath.Join(dir, log.Dir, log.SegmentName(1)), int64(len(before)), 2)
+	fixture.Ruin(t, filepath.Join(dir, log.Dir, log.SegmentName(1)), int64(len(before)), 2)
 	plan, err := repair.PlanFor(t.Context(), nil, dir, repair.Options{})
 	if err != nil || plan.LossN != 1 || plan.Losses[0].First != 2 {
 		t.Errorf("PlanRepair = %+v, %v, want to lose revision 2", plan, err)

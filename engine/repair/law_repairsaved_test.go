@@ -198,7 +198,7 @@ func TestRepairAgain(t *testing.T) {
 	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("b"): {Value: "2"}})
 	snapshot := fixture.Snapshot(t, db)
 	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("c"): {Value: "3"}})
-	fixture.Flip(t, filepath.Join(dir, log.Dir, log.SegmentName(1)), before.Size()+20, 2)
+	fixture.Ruin(t, filepath.Join(dir, log.Dir, log.SegmentName(1)), before.Size()+20, 2)
 	if _, err := repair.InPlace(t.Context(), nil, dir, repair.Options{AcceptLoss: 1}); err != nil {
 		t.Fatal(err)
 	}

@@ -53,14 +53,15 @@ func (w *world) tables(path string) []string {
 	return slices.DeleteFunc(w.files(path), func(name string) bool { return !strings.HasPrefix(name, table.Dir) })
 }
 
-// zeroSector clears 512 bytes of a file, at a fraction of its size. The file may be a hard link, so it is replaced.
+// zeroSector clears 512 bytes of a file, at a fraction of its size, and destroys its parity. The
+// file may be a hard link, so it is replaced.
 func (w *world) zeroSector(path, name string, fraction float64) {
 	data := w.load(path, name)
-	at := int(fraction * float64(len(data)))
+	at := int(fraction * float64(dataSize(data)))
 	w.logf("zero a sector of %s at %d of %d", name, at, len(data))
 	clear(data[at:min(at+512, len(data))])
 	w.must(os.Remove(path + "/" + name))
-	w.store(path, name, data)
+	w.storeDamaged(path, name, data)
 }
 
 // damageTable clears a sector of a random table, if there is one.

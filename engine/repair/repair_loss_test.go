@@ -90,7 +90,7 @@ func (w *world) changeTable(change func(data []byte)) {
 	name := files[len(files)-1]
 	data := w.load(w.path, name)
 	change(data)
-	w.store(w.path, name, data)
+	w.storeDamaged(w.path, name, data)
 }
 
 // A repair leaves tables that overlap in keys and in revisions. A version that fits two of them does not make up for a loss in each.

@@ -19,6 +19,8 @@ import (
 	"kvsh/engine/disk/log"
 	"kvsh/engine/disk/manifest"
 	"kvsh/engine/disk/table"
+	"kvsh/engine/disk/table/tabletest"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/localtest"
 	"kvsh/engine/internal/testhook"
 	"kvsh/engine/local"
@@ -288,6 +290,15 @@ func (w *world) store(path, name string, data []byte) {
 	w.must(os.WriteFile(filepath.Join(path, name), data, 0o600))
 }
 
+// storeDamaged is like store, but also destroys the parity that could undo the change.
+func (w *world) storeDamaged(path, name string, data []byte) {
+	w.store(path, name, data)
+	fixture.DestroyParity(w.t, filepath.Join(path, name))
+}
+
+// dataSize returns the size of a file without the parity of a table.
+func dataSize(data []byte) int { return tabletest.FooterEnd(data) }
+
 // damage damages a random file of the database at path, or removes all files of one kind.
 func (w *world) damage(r *rand.Rand, path string) {
 	files := w.files(path)
@@ -296,7 +307,13 @@ func (w *world) damage(r *rand.Rand, path string) {
 	}
 	name := files[max(r.IntN(len(files)), r.IntN(len(files)))]
 	data := w.load(path, name)
-	at := int(r.Float64() * float64(len(data)))
+	at := int(r.Float64() * float64(dataSize(data)))
+
+	// Leave the parity in a quarter of the cases, so that mended files meet with other damage.
+	store := w.storeDamaged
+	if at%4 == 0 {
+		store = w.store
+	}
 	switch kind := r.IntN(8); {
 	case kind == 0:
 		w.logf("remove everything like %s", name)
@@ -310,16 +327,16 @@ func (w *world) damage(r *rand.Rand, path string) {
 		w.must(os.Remove(filepath.Join(path, name)))
 	case kind == 2:
 		w.logf("cut %s at %d", name, at)
-		w.store(path, name, data[:at])
+		store(path, name, data[:at])
 	case kind < 5:
 		end := min(at+1+r.IntN(150), len(data))
 		w.logf("zero %s from %d to %d", name, at, end)
 		clear(data[at:end])
-		w.store(path, name, data)
+		store(path, name, data)
 	default:
 		w.logf("flip a bit of %s at %d", name, at)
 		data[at] ^= 1 << r.IntN(8)
-		w.store(path, name, data)
+		store(path, name, data)
 	}
 }
 
@@ -440,7 +457,7 @@ func TestOwnSnapshotRepairsOneFlip(t *testing.T) {
 		w.save(w.path, w.truth)
 		covered := make(map[string]int)
 		for _, name := range w.files(w.path) {
-			if size := len(w.load(w.path, name)); size > 0 && name != log.MarkFile {
+			if size := dataSize(w.load(w.path, name)); size > 0 && name != log.MarkFile {
 				covered[name] = size
 			}
 		}
@@ -453,7 +470,7 @@ func TestOwnSnapshotRepairsOneFlip(t *testing.T) {
 			data, at := w.load(path, name), int(r.Float64()*float64(covered[name]))
 			w.logf("flip a bit of %s at %d", name, at)
 			data[at] ^= 1 << r.IntN(8)
-			w.store(path, name, data)
+			w.storeDamaged(path, name, data)
 			if plan := w.repair(path, repair.Options{AnyOf: w.snapshots}); plan == nil || plan.LossN != 0 {
 				w.must(errors.New("want a repair without loss"))
 			}

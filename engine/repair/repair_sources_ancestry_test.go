@@ -22,7 +22,7 @@ func (w *world) changeRecord(folder string, rev engine.Rev, change func(frame []
 	data := w.load(w.path, name)
 	f := log.Salvage(data)[rev-1]
 	change(data[f.Offset:f.End])
-	w.store(w.path, name, data)
+	w.storeDamaged(w.path, name, data)
 }
 
 func (w *world) remove(folder string) {
@@ -138,7 +138,7 @@ func TestDivergedVersionIsNotFound(t *testing.T) {
 		name := w.files(path)[len(w.files(path))-1]
 		data := w.load(path, name)
 		data[bytes.Index(data, []byte(w.truth.newest()["a"]))] ^= 1
-		w.store(path, name, data)
+		w.storeDamaged(path, name, data)
 		plan := w.repair(path, repair.Options{From: []string{snapshot}})
 		if isOwn := i == 1; (plan.LossN == 0) != isOwn || (len(plan.Diverged) == 0) != isOwn {
 			t.Errorf("with damaged values: plan = %+v, want no loss: %t", plan, isOwn)

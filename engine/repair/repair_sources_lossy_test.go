@@ -157,7 +157,7 @@ func TestLossySourceHasStaleValue(t *testing.T) {
 	name := log.Dir + "/" + log.SegmentName(2)
 	data := w.load(side, name)
 	flipValue(data[:log.Salvage(data)[0].End])
-	w.store(side, name, data)
+	w.storeDamaged(side, name, data)
 	w.repairAnyway(side, repair.Options{})
 	lossy := w.save(side, w.truth)
 
@@ -276,7 +276,7 @@ func newWorldWithInferredDelete(t *testing.T) *world {
 	name := log.Dir + "/" + log.SegmentName(2)
 	data := w.load(w.path, name)
 	flipValue(data[:log.Salvage(data)[0].End])
-	w.store(w.path, name, data)
+	w.storeDamaged(w.path, name, data)
 	w.repair(w.path, repair.Options{From: []string{saved}})
 	w.dropDigest(w.path)
 	return w

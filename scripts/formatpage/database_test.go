@@ -140,7 +140,10 @@ func (db *database) readLog() error {
 	slices.SortFunc(names, func(a, b string) int { return strings.Compare(segment(a), segment(b)) })
 	mark, err := db.page.take("MARK", db.files["MARK"])
 	if err == nil {
-		err = sealed(db.files["MARK"])
+		err = sealed(db.files["MARK"][:len(db.files["MARK"])-len(mark.rest)])
+	}
+	if err == nil && len(mark.rest) > 0 {
+		err = db.logParity(mark.rest, names)
 	}
 	if err != nil || mark.number("copy") != db.copyID {
 		return fmt.Errorf("MARK of copy %x: %w", mark.number("copy"), err)
@@ -279,4 +282,30 @@ func (db *database) at(rev, moment uint64) map[string]version {
 		}
 	}
 	return newest
+}
+
+// logParity checks the parity in MARK against the segments, whose names are in order.
+func (db *database) logParity(b []byte, names []string) error {
+	parity, err := db.page.take("Parity of the log", b)
+	if err != nil {
+		return err
+	}
+	if err := summed(slices.Concat(db.files["MARK"][32:72], b[4:]), parity.number("checksum")); err != nil {
+		return fmt.Errorf("parity: %w", err)
+	}
+
+	sector, covered := make([]byte, sectorSize), 0
+	for _, name := range names {
+		if first := parity.number("first"); first == 0 || decimal(segment(name)) < first {
+			continue
+		}
+		for i, c := range db.files[name] {
+			sector[i%sectorSize] ^= c
+		}
+		covered += len(db.files[name])
+	}
+	if uint64(covered) != parity.number("covered") || !slices.Equal(sector[:min(covered, sectorSize)], parity.fields["sector"]) {
+		return fmt.Errorf("the parity does not match the %d bytes of the log", covered)
+	}
+	return nil
 }

@@ -135,6 +135,13 @@ func TestGolden(t *testing.T) {
 	}
 }
 
+// So does a database with parity.
+func TestGoldenWithParity(t *testing.T) {
+	if db := compareAll(t, filesOf(t, "../../engine/local/testdata/golden-parity")); db.newest != 162 {
+		t.Errorf("revision %d, want 162", db.newest)
+	}
+}
+
 // fresh is a database that this program makes: bulk loads that are in the log
 // alone, tables of several blocks, values without end, families and expiries.
 func fresh(t *testing.T) (*local.DB, string) {

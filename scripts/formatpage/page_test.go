@@ -28,7 +28,7 @@ var unroff = strings.NewReplacer(`\-`, "-", `\(dq`, `"`, `\e`, `\`)
 var (
 	title   = regexp.MustCompile(`^\.S[HS] (.*)$`)
 	rowLine = regexp.MustCompile(`^(\S+) +(\S+) +([a-z]+)\b`)
-	hexLine = regexp.MustCompile(`^([0-9a-f]{3})  ((?:[0-9a-f]{2}(?: |$))+)`)
+	hexLine = regexp.MustCompile(`^([0-9a-f]{3,4})  ?((?:[0-9a-f]{2}(?: |$))+)(\.\.\.)?`)
 )
 
 // readPage reads the tables and the example of the page.
@@ -81,7 +81,16 @@ func (p page) exampleLine(t *testing.T, name, line string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.files[name] = append(p.files[name], b...)
+	file := append(p.files[name], b...)
+
+	// Dots stand for the rest of a sector: zeros in the first one, and then that sector again.
+	switch isAbridged := m[3] != ""; {
+	case isAbridged && len(file) < sectorSize:
+		file = append(file, make([]byte, sectorSize-len(file))...)
+	case isAbridged:
+		file = append(file, file[len(file)-sectorSize:sectorSize]...)
+	}
+	p.files[name] = file
 }
 
 // A part is some bytes taken apart: its fields by name, and what followed.

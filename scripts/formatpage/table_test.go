@@ -54,6 +54,12 @@ func (p page) table(b []byte) (f tableFile, err error) {
 	if err := sealed(b[:len(b)-len(head.rest)]); err != nil {
 		return f, fmt.Errorf("header: %w", err)
 	}
+	const hasHistory, hasParity = 1, 2
+	if head.number("flags")&hasParity != 0 {
+		if b, err = withoutParity(b); err != nil {
+			return f, err
+		}
+	}
 	end := footerSize(p)
 	foot, err := p.take("Footer", b[max(len(b)-end, 0):])
 	if err != nil {
@@ -79,7 +85,7 @@ func (p page) table(b []byte) (f tableFile, err error) {
 	if f.properties, err = p.take("Properties", props); err != nil {
 		return f, err
 	}
-	if head.number("flags") == 1 {
+	if head.number("flags")&hasHistory != 0 {
 		if err := p.history(b[:at], &f); err != nil {
 			return f, err
 		}
@@ -119,6 +125,36 @@ func (p page) history(b []byte, f *tableFile) (err error) {
 		b = b[:start]
 	}
 	return nil
+}
+
+const sectorSize = 4096
+
+// withoutParity checks the parity of a table, and returns the bytes up to the end of the footer.
+func withoutParity(b []byte) ([]byte, error) {
+	n, w := 1, 1
+	for sectorSize*(n+w)+4*n < len(b) {
+		n++
+		if w < 256 && 2*w <= n/128 {
+			w *= 2
+		}
+	}
+	if sectorSize*(n+w)+4*n != len(b) {
+		return nil, fmt.Errorf("no table with parity has %d bytes", len(b))
+	}
+
+	columns := make([]byte, w*sectorSize)
+	for i, c := range b[:(n+w)*sectorSize] {
+		columns[i%len(columns)] ^= c
+	}
+	if len(bytes.Trim(columns, "\x00")) > 0 {
+		return nil, fmt.Errorf("the parity of %d sectors does not match", n)
+	}
+	for i := range n {
+		if err := summed(b[i*sectorSize:][:sectorSize], number(b[(n+w)*sectorSize+4*i:][:4])); err != nil {
+			return nil, fmt.Errorf("sector %d: %w", i, err)
+		}
+	}
+	return bytes.TrimRight(b[:n*sectorSize], "\x00"), nil
 }
 
 func footerSize(p page) (size int) {

@@ -148,8 +148,8 @@ func encodingAdvice(f io.ReaderAt) string {
 	return ""
 }
 
-// hasTableMagic reports whether a file begins with table.Magic or has the footer of a table. Either
-// is enough, so that a snapshot with one damaged end is still recognized as a snapshot.
+// hasTableMagic reports whether a file begins with table.Magic or ends like a table. Either is
+// enough, so that a snapshot with one damaged end is still recognized as a snapshot.
 func hasTableMagic(f io.ReaderAt, size int64) (bool, error) {
 	var b [8]byte
 	if size > 0 && size < int64(len(b)) { // the file may be cut inside the magic
@@ -160,7 +160,7 @@ func hasTableMagic(f io.ReaderAt, size int64) (bool, error) {
 	if _, err := f.ReadAt(b[:], 0); err != nil && !errors.Is(err, io.EOF) {
 		return false, err
 	}
-	return string(b[:]) == table.Magic || table.HasFooter(io.NewSectionReader(f, 0, size)), nil
+	return string(b[:]) == table.Magic || table.EndsLikeTable(io.NewSectionReader(f, 0, size)), nil
 }
 
 // ManifestOf returns the manifest of a database that only has the table of a snapshot. Its history

@@ -40,9 +40,10 @@ func goldenTable(compress bool) (Options, []Version) {
 // Every later version can read a table of format version 1. Writing the same versions gives the same
 // bytes, unless they are compressed: compressors may improve.
 func TestTableGolden(t *testing.T) {
-	for _, name := range []string{"table-v1.kvt", "table-v1-deflate.kvt"} {
+	for _, name := range []string{"table-v1.kvt", "table-v1-deflate.kvt", "table-v1-parity.kvt"} {
 		path, compress := "testdata/"+name, name == "table-v1-deflate.kvt"
 		o, vs := goldenTable(compress)
+		o.NoParity = name != "table-v1-parity.kvt"
 		made, _ := writeTable(t, o, vs)
 		now, err := os.ReadFile(made)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"iter"
 	"math/bits"
 	"runtime/debug"
 	"slices"
@@ -146,22 +147,30 @@ func (t *Table) VerifyParity(ctx context.Context) (err error) {
 	return nil
 }
 
+// footersIn yields what looks like a footer in b, from the last to the first. For each, it yields
+// the position in b at which it ends, and the offset that it records for its end.
+func footersIn(b []byte) iter.Seq2[int64, int64] {
+	return func(yield func(at, recordedEnd int64) bool) {
+		for {
+			at := bytes.LastIndex(b, []byte(FootMagic)) + len(FootMagic)
+			if at < tableFooterSize || !yield(int64(at), int64(binary.LittleEndian.Uint64(b[at-tableFooterSize:]))) {
+				return
+			}
+			b = b[:at-1]
+		}
+	}
+}
+
 // findFooter returns the end of the last footer between two offsets. It passes over the copy of the
 // footer in the parity, and over a table that is stored in a value, because those record another
 // offset than their own.
 func (t *Table) findFooter(from, to int64) (end int64, ok bool) {
-	from = max(from, 0)
-	b := t.bytesAt(from, to-from)
-	for {
-		end := bytes.LastIndex(b, []byte(FootMagic)) + len(FootMagic)
-		if end < tableFooterSize {
-			return 0, false
+	for at, recordedEnd := range footersIn(t.bytesAt(from, to-from)) {
+		if from+at == recordedEnd {
+			return recordedEnd, true
 		}
-		if binary.LittleEndian.Uint64(b[end-tableFooterSize:]) == uint64(from)+uint64(end) {
-			return from + int64(end), true
-		}
-		b = b[:end-1]
 	}
+	return 0, false
 }
 
 // footerInLastSector is findFooter for the place that the size of a file with parity implies.
@@ -171,14 +180,18 @@ func (t *Table) footerInLastSector() (end int64, ok bool) {
 		return 0, false
 	}
 	// The footer may begin in the sector before.
-	return t.findFooter((n-1)*paritySector+1-tableFooterSize, n*paritySector)
+	return t.findFooter(max((n-1)*paritySector+1-tableFooterSize, 0), n*paritySector)
 }
 
 // footerNearEnd is findFooter for a file that may have lost or gained some bytes at its end.
 func (t *Table) footerNearEnd() (end int64, ok bool) {
-	size := t.size()
-	maxSums := sectorsUpTo(size) * sectorSumSize
-	return t.findFooter(size-(maxParityWidth+2)*paritySector-maxSums, size)
+	return t.findFooter(t.earliestFooter(), t.size())
+}
+
+// earliestFooter returns an offset that precedes the footer, however much parity follows it.
+func (t *Table) earliestFooter() int64 {
+	maxSums := sectorsUpTo(t.size()) * sectorSumSize
+	return max(t.size()-(maxParityWidth+2)*paritySector-maxSums, 0)
 }
 
 // locateFooter returns where the footer ends, given the flags in the header.
@@ -204,8 +217,19 @@ func (t *Table) locateFooter(flags uint32) (end int64, err error) {
 	return 0, t.Corrupt(size-tableFooterSize, noFooterReason)
 }
 
-// HasFooter reports whether a file has the footer of a table near its end.
-func HasFooter(r *io.SectionReader) bool {
-	_, ok := (&Table{reader: r}).footerNearEnd()
-	return ok
+// EndsLikeTable reports whether a file ends with a footer, or with a footer and as much parity as
+// that footer implies. Unlike findFooter, it also recognizes a table whose first bytes are missing.
+func EndsLikeTable(r *io.SectionReader) bool {
+	t := &Table{reader: r}
+	from := t.earliestFooter()
+	tail := t.bytesAt(from, t.size()-from)
+	if bytes.HasSuffix(tail, []byte(FootMagic)) {
+		return true
+	}
+	for at, recordedEnd := range footersIn(tail) {
+		if int64(len(tail))-at == sizeWithParity(sectorsUpTo(recordedEnd))-recordedEnd {
+			return true
+		}
+	}
+	return false
 }

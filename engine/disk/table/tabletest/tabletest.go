@@ -5,6 +5,7 @@
 package tabletest
 
 import (
+	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 )
@@ -13,7 +14,7 @@ import (
 // index and a page both begin with a 4-byte count of their entries.
 //
 //	header       16 table ID, 60 checksum
-//	footer       0 file size, 8 table ID, 16 offset, 24 length and 32 checksum of the top index,
+//	footer       0 its own end, 8 table ID, 16 offset, 24 length and 32 checksum of the top index,
 //	             36 length and 40 checksum of the properties, 44 the header's checksum,
 //	             52 checksum, 56 magic
 //	page entry   0 offset, 8 length and 12 checksum of the page (in the top index)
@@ -30,10 +31,38 @@ const (
 	footMagic = "\x89kvt\r\n\x1a\n"
 )
 
+// FooterEnd returns where the footer of a table ends. If it finds no footer that records its own
+// offset, it returns the size of the file.
+func FooterEnd(data []byte) int {
+	for b := data; ; {
+		end := bytes.LastIndex(b, []byte(footMagic)) + len(footMagic)
+		if end < footerSize {
+			return len(data)
+		}
+		if binary.LittleEndian.Uint64(b[end-footerSize:]) == uint64(end) {
+			return end
+		}
+		b = b[:end-1]
+	}
+}
+
+// DestroyParity overwrites the parity of a table and the sums of its sectors, so that other damage
+// cannot be mended. It does nothing unless the file has the size of a table with parity.
+func DestroyParity(data []byte) {
+	const sector = 4096
+	for w := 1; w <= 256; w *= 2 {
+		// The file has sector*(n+w) + 4*n bytes. No other power of two leaves a multiple of sector+4.
+		if rest := len(data) - w*sector; rest > 0 && rest%(sector+4) == 0 {
+			clear(data[rest/(sector+4)*sector:])
+		}
+	}
+}
+
 // Forge corrects the checksums in the file of a damaged table, so that a test reaches the code that
 // runs only if they are correct. It also restores the magic numbers, and the size and the ID in the
-// footer. It skips parts that it cannot find, and the history sections of a snapshot.
+// footer. It skips parts that it cannot find, the history sections of a snapshot, and the parity.
 func Forge(data []byte) {
+	data = data[:FooterEnd(data)]
 	size := len(data)
 	if size < headerSize+footerSize {
 		return
@@ -88,7 +117,7 @@ type Part struct {
 func Parts(data []byte) []Part {
 	le := binary.LittleEndian
 	var parts []Part
-	top := data[le.Uint64(data[len(data)-footerSize+16:]):]
+	top := data[le.Uint64(data[FooterEnd(data)-footerSize+16:]):]
 	for i := range int(le.Uint32(top)) {
 		entry := top[4+i*pageEntrySize:]
 		off, size := int64(le.Uint64(entry)), int64(le.Uint32(entry[8:]))
