@@ -162,6 +162,9 @@ func verifyAndList(
 		ctx, end := s.WithProgress(c.Context(), "snapshot verify")
 		defer end()
 		err := secrets.verify(ctx, b, keys)
+		if err == nil && b.HasDamagedParity(ctx) {
+			s.Warn(b.Path + ": the data is intact, but its parity is damaged; save a new snapshot")
+		}
 		// Locked says why only the file's checksum could be compared.
 		if err == nil && b.Locked != nil {
 			decryptErrs = append(decryptErrs, errors.Unwrap(b.Locked))

@@ -136,7 +136,7 @@ func TestMaintenanceStalls(t *testing.T) {
 	l := newLife(t)
 	l.write(l.values("row", 200, 500))
 	l.write(deletes(l.values("row", 1, 0)))
-	l.disk.capacity = l.disk.used() + 10<<10
+	l.disk.capacity = l.disk.used() + 10<<10 + 4*diskBlock // The parity of two small tables takes four blocks.
 	notices := 0
 	l.db.opts.Notice = func(string) { notices++ }
 	for range 2 {

@@ -13,6 +13,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/disk/manifest"
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/repair"
 	"kvsh/scripts/search"
@@ -125,7 +126,7 @@ func (l *life) tryWrite(writes map[string]*fixture.Cell) error {
 		}
 	}
 	if size > ageingSizes.smallLoad {
-		size += 600 // the fixed parts of its table
+		size += 600 + 2*diskBlock // the fixed parts of its table, and its parity
 	}
 	l.commits = append(l.commits, lifeCommit{l.now, size})
 	return nil
@@ -159,7 +160,11 @@ func (l *life) run(days int, interval time.Duration, step func(i int)) {
 func (l *life) oldestDead() time.Time {
 	oldest := l.now
 	for _, data := range l.disk.files() {
-		for _, rest := range bytes.Split(data, []byte("<<"))[1:] {
+		// Parity mixes values, which can look like the serial number of any other.
+		if bytes.HasPrefix(data, []byte("kvMK")) {
+			continue
+		}
+		for _, rest := range bytes.Split(data[:tabletest.FooterEnd(data)], []byte("<<"))[1:] {
 			serial, err := strconv.Atoi(string(rest[:min(7, len(rest))]))
 			if err == nil && len(rest) >= 7 && !l.deaths[serial].IsZero() && l.deaths[serial].Before(oldest) {
 				oldest = l.deaths[serial]

@@ -39,6 +39,17 @@ func (b *Backup) readMended(ctx context.Context) {
 	}
 }
 
+// HasDamagedParity reports whether a backup that has passed Verify has lost its protection against
+// a bad sector.
+func (b *Backup) HasDamagedParity(ctx context.Context) bool {
+	t, err := snapshotfile.Open(vfs.OS, b.Path)
+	if err != nil {
+		return false // The file is compressed or encrypted.
+	}
+	defer t.Release()
+	return errors.Is(t.VerifyParity(ctx), engine.ErrDamaged)
+}
+
 // Mend reads a source that is a plain snapshot file, and reports whether it is damaged but can be
 // rebuilt. It then sets Copy, unless the source already has a way to be copied.
 func (s *Source) Mend(ctx context.Context) bool {

@@ -115,8 +115,8 @@ func readTable(data []byte, vs []Version) error {
 	return nil
 }
 
-// If one bit of a table is wrong, reading returns ErrDamaged or the versions that were written, and
-// Verify reports the damage.
+// If one bit before the parity is wrong, reading returns ErrDamaged or the versions that were
+// written, and Verify reports the damage.
 func TestTableFlips(t *testing.T) {
 	plain, vs := damageable(t, false)
 	compressed, _ := damageable(t, true)
@@ -127,7 +127,7 @@ func TestTableFlips(t *testing.T) {
 	}
 	search.Rounds(t, 2000, func(t *testing.T, r *rand.Rand) {
 		data := [][]byte{plain, compressed}[r.IntN(2)]
-		i, bit := r.IntN(len(data)), r.IntN(8)
+		i, bit := r.IntN(tabletest.FooterEnd(data)), r.IntN(8)
 		data[i] ^= 1 << bit
 		defer func() { data[i] ^= 1 << bit }()
 		if err := readTable(data, vs); err != nil && !errors.Is(err, engine.ErrDamaged) {
@@ -269,7 +269,7 @@ func TestTableForged(t *testing.T) {
 	compressed, _ := damageable(t, true)
 	search.Rounds(t, 1000, func(t *testing.T, r *rand.Rand) {
 		data := bytes.Clone([][]byte{plain, compressed}[r.IntN(2)])
-		i := r.IntN(len(data))
+		i := r.IntN(tabletest.FooterEnd(data))
 		data[i] = []byte{0, 1, 0x7f, 0x80, 0xff, data[i] + 1, data[i] - 1}[r.IntN(7)]
 		tabletest.Forge(data)
 		probeTable(t, data)
@@ -341,7 +341,7 @@ func TestTableVerifyTrust(t *testing.T) {
 		{"bound too low", "after its bound", func(data []byte) { data[bounds+1] = 'a' }},
 		{"bound too high", "before the bound", func(data []byte) { data[bounds+1] = 'z' }},
 		{"number of deletes", "properties", func(data []byte) { data[tab.PropOff+16]++ }},
-		{"last key", "first or last key", func(data []byte) { data[len(data)-tableFooterSize-1]++ }},
+		{"last key", "first or last key", func(data []byte) { data[tab.footerEnd-tableFooterSize-1]++ }},
 		{"value of a delete", "has a value", func(data []byte) { data[deleted+1] = 1 }}, // version 0 has none
 	} {
 		data := bytes.Clone(good)

@@ -25,6 +25,9 @@ func (s *Sizer) Add(v *Version) {
 	s.block.cols[colValueEnd][s.block.len()-1] = uint64(s.values)
 }
 
+// AddTable adds all versions of an uncompressed table, without reading them.
+func (s *Sizer) AddTable(t *Table) { s.size += t.topOff - tableHeaderSize }
+
 func (s *Sizer) endBlock() {
 	if s.block.len() == 0 {
 		return

@@ -64,7 +64,7 @@ func isPrefix(got, all []Version) bool {
 // A table that is cut at any byte yields only true versions, and loses at most one complete block.
 func TestLawCutTable(t *testing.T) {
 	r := search.Rand(t)
-	inner, _ := tableOf(t, Options{Kind: KindSnapshot}, 3, func(int) []byte { return noise(r, 20) })
+	inner, _ := tableOf(t, Options{Kind: KindSnapshot, NoParity: true}, 3, func(int) []byte { return noise(r, 20) })
 	kinds := []func() []byte{
 		func() []byte { return orderText(r) },
 		func() []byte { return new(runEncoder).encode(fmt.Appendf(nil, "%x", noise(r, 200)), true).data },
@@ -87,7 +87,7 @@ func TestLawCutTable(t *testing.T) {
 			return nil
 		})
 		for range search.Steps(t, 600) {
-			cut := r.IntN(len(data))
+			cut := r.IntN(tabletest.FooterEnd(data))
 			want := 0
 			for i := 2; i < len(blocks) && blocks[i].offset <= int64(cut); i++ {
 				want += blocks[i-2].Keys.N
@@ -116,7 +116,7 @@ func TestCutInDeflatedValue(t *testing.T) {
 func TestCutBlockYieldsItsFirstValues(t *testing.T) {
 	r := search.Rand(t)
 	data, vs := tableOf(t, Options{Kind: KindSnapshot}, 500, func(int) []byte { return orderText(r) })
-	cut := len(data) * 3 / 4
+	cut := tabletest.FooterEnd(data) * 3 / 4
 	for _, zeros := range []int{0, 5000} {
 		got, _ := rescued(t, append(data[:cut:cut], make([]byte, zeros)...))
 		if !isPrefix(got, vs) || len(got) < 300 {
@@ -169,8 +169,8 @@ func FuzzUnverified(f *testing.F) {
 	r := search.Rand(f)
 	for _, kind := range []Kind{KindSnapshot, KindMerge} {
 		data, _ := tableOf(f, Options{Kind: kind, blockSize: 400}, 30, func(int) []byte { return orderText(r) })
-		f.Add(data[:len(data)/2])
-		f.Add(data[:len(data)-300])
+		f.Add(data[:tabletest.FooterEnd(data)/2])
+		f.Add(data[:tabletest.FooterEnd(data)-300])
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		d := &Damaged{Table: &Table{Data: data}, Lost: []Span{{Offset: tableHeaderSize}}}
