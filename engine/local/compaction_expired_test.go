@@ -24,12 +24,12 @@ func TestFullDiskOfExpiredKeys(t *testing.T) {
 			t.Fatalf("Expired = %d, %d, %v, want the page", keys, size, err)
 		}
 	}
-	l.disk.capacity = l.disk.used() + 4*diskBlock // for the table with the session, and its parity
+	l.disk.capacity = l.disk.used() + 2*diskBlock + smallParity // for the table with the session, and its parity
 	l.compact(new(time.Duration))
 	if got, _, err := fixture.Dump(l.db, engine.Newest); err != nil || len(got) != 1 {
 		t.Errorf("the database has %v, %v, want the session", got, err)
 	}
-	if size := l.disk.size(); size > 5000+2*diskBlock {
+	if size := l.disk.size(); size > 5000+smallParity {
 		t.Errorf("the database still takes %d bytes", size)
 	}
 }

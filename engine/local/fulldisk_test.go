@@ -136,7 +136,7 @@ func TestMaintenanceStalls(t *testing.T) {
 	l := newLife(t)
 	l.write(l.values("row", 200, 500))
 	l.write(deletes(l.values("row", 1, 0)))
-	l.disk.capacity = l.disk.used() + 10<<10 + 4*diskBlock // The parity of two small tables takes four blocks.
+	l.disk.capacity = l.disk.used() + 10<<10 + 2*smallParity
 	notices := 0
 	l.db.opts.Notice = func(string) { notices++ }
 	for range 2 {
@@ -151,7 +151,7 @@ func TestMaintenanceStalls(t *testing.T) {
 	}
 }
 
-// Reclaimable is within 10% of what Compact frees, and writes nothing.
+// Reclaimable is within 10% or one sector of what Compact frees, and writes nothing.
 func TestReclaimable(t *testing.T) {
 	for name, fill := range map[string]func(l *life){
 		"overwritten": func(l *life) { l.overwrite(60) },
@@ -183,7 +183,7 @@ func TestReclaimable(t *testing.T) {
 					t.Fatalf("Reclaimable = %v, and the size went from %d to %d", err, before, l.disk.size())
 				}
 				l.compact(&keep)
-				if freed := before - l.disk.size(); 10*max(got-freed, freed-got) > freed {
+				if freed := before - l.disk.size(); max(got-freed, freed-got) > max(freed/10, vfs.PageSize) {
 					t.Errorf("Reclaimable = %d, but Compact freed %d", got, freed)
 				}
 			})

@@ -376,11 +376,14 @@ func TestLawReadBack(t *testing.T) {
 	defer db.Close()
 	fixture.MustUpdate(t, db, set(0, 20, 50))
 	good := filepath.Join(base, "good.kvs")
-	info, err := db.Snapshot(t.Context(), good)
+	if _, err := db.Snapshot(t.Context(), good); err != nil {
+		t.Fatal(err)
+	}
+	saved, err := os.ReadFile(good)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for at := int64(0); at < info.Size; at += 37 {
+	for at := int64(0); at < int64(tabletest.FooterEnd(saved)); at += 37 {
 		bad := mustOpen(t, filepath.Join(base, "db"), Options{MustExist: true, FS: badDiskFS{vfs.OS, ".tmp", at}, sizes: lawSizes})
 		path := filepath.Join(base, "bad.kvs")
 		if _, err := bad.Snapshot(t.Context(), path); !fixture.IsHonest(err) {

@@ -53,8 +53,13 @@ func tryBadSectors(fsys vfs.FS, path string, boot vfs.BootID) (unprotected strin
 			for i := offset; i < min(offset+vfs.PageSize, len(bad)); i++ {
 				bad[i] ^= 0xa5
 			}
-			damaged := vfs.At(fsys, path)
-			damaged.Substitute(s.File(), bad)
+			patched := &vfs.Patched{FS: fsys}
+			damaged := vfs.At(patched, path)
+			info, err := damaged.Stat(s.File())
+			if err != nil {
+				return "", err
+			}
+			patched.Add(info, vfs.Content(bad))
 
 			place := fmt.Sprintf("the sector at %d of %s", offset, s.File())
 			mended, err := log.Mend(ctx, damaged, boot)

@@ -23,6 +23,9 @@ import (
 // ageingSizes are the default sizes divided by 512, apart from the limit for history.
 var ageingSizes = sizes{segment: 1 << 10, flush: 8 << 10, longTail: 2 << 10, mergeStep: 32 << 10, table: 80 << 10, loadMemory: 1 << 20, smallLoad: 2 << 10, minHistory: 512 << 10}
 
+// smallParity is the most that parity adds to a table of less than 1 MiB, apart from the sums.
+const smallParity = 8 << 10
+
 const defaultKeep = 7 * oneDay
 
 // A life is a database with a simulated clock. Every value has a serial number, by which it can be found in the files.
@@ -126,7 +129,7 @@ func (l *life) tryWrite(writes map[string]*fixture.Cell) error {
 		}
 	}
 	if size > ageingSizes.smallLoad {
-		size += 600 + 2*diskBlock // the fixed parts of its table, and its parity
+		size += 600 + smallParity // the fixed parts of its table, and its parity
 	}
 	l.commits = append(l.commits, lifeCommit{l.now, size})
 	return nil

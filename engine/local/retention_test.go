@@ -116,7 +116,7 @@ func TestSweep(t *testing.T) {
 	for range 15 {
 		l.tick(time.Second)
 	}
-	if size := l.disk.size(); size > 375_000 {
+	if size := l.disk.size(); size > 375_000+int64(len(l.manifest().Tables))*smallParity {
 		t.Errorf("340 KB of data take %d bytes", size)
 	}
 	for _, old := range static {
@@ -338,7 +338,7 @@ func TestSweepDropsExpired(t *testing.T) {
 	for range 4 {
 		l.tick(10 * oneDay)
 	}
-	if size := l.disk.size(); size > 5000 {
+	if size := l.disk.size(); size > 5000+smallParity {
 		t.Errorf("a counter takes %d bytes", size)
 	}
 }

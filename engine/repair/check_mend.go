@@ -1,9 +1,7 @@
 package repair
 
 import (
-	"bytes"
 	"context"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -66,9 +64,7 @@ func mendLog(ctx context.Context, fsys *vfs.Patched, path string) (segment strin
 	if err != nil {
 		return "", false
 	}
-	fsys.Add(info, func(io.ReaderAt) *io.SectionReader {
-		return io.NewSectionReader(bytes.NewReader(mended.Content), 0, int64(len(mended.Content)))
-	})
+	fsys.Add(info, vfs.Content(mended.Content))
 	return mended.File, true
 }
 

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"io/fs"
@@ -19,6 +20,14 @@ type Patched struct {
 // A Patch returns the content that replaces the stored content of a file. stored is nil if only
 // the size is needed.
 type Patch func(stored io.ReaderAt) *io.SectionReader
+
+// Content returns the Patch that replaces a whole file with b.
+func Content(b []byte) Patch {
+	return func(io.ReaderAt) *io.SectionReader { return io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b))) }
+}
+
+// Apply returns f with the patched content. f must be open only for reading.
+func (p Patch) Apply(f File) File { return patchedFile{File: f, content: p(f)} }
 
 type patchedEntry struct {
 	info  fs.FileInfo
@@ -72,22 +81,34 @@ func (p *Patched) apply(f File, err error) (File, error) {
 		return nil, err
 	}
 	if patch := p.patchOf(info); patch != nil {
-		return patchedFile{File: f, info: info, content: patch(f)}, nil
+		return patch.Apply(f), nil
 	}
 	return f, nil
 }
 
 type patchedFile struct {
 	File
-	info    fs.FileInfo
 	content *io.SectionReader
 }
 
 func (f patchedFile) ReadAt(b []byte, offset int64) (int, error) { return f.content.ReadAt(b, offset) }
 
-func (f patchedFile) Stat() (fs.FileInfo, error) { return resizedInfo{f.info, f.content.Size()}, nil }
+func (f patchedFile) Stat() (fs.FileInfo, error) {
+	info, err := f.File.Stat()
+	if err != nil {
+		return nil, err
+	}
+	return resizedInfo{info, f.content.Size()}, nil
+}
 
 func (f patchedFile) Map(int, bool) ([]byte, func() error, error) { return nil, nil, ErrPatched }
 
 // ErrPatched is the error for mapping a patched file.
 var ErrPatched = errors.New("a patched file cannot be mapped")
+
+type resizedInfo struct {
+	fs.FileInfo
+	size int64
+}
+
+func (i resizedInfo) Size() int64 { return i.size }

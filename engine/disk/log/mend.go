@@ -28,8 +28,8 @@ type Mended struct {
 // has no intact parity. Its only error is that of ctx. boot identifies the current boot of the
 // machine.
 //
-// Mend writes nothing and takes no lock. To read the database as if it were intact, call
-// dir.Substitute(m.File, m.Content).
+// Mend writes nothing and takes no lock. To read the database as if it were intact, add the result
+// to a vfs.Patched.
 func Mend(ctx context.Context, dir *vfs.Dir, boot vfs.BootID) (*Mended, error) {
 	m := mender{dir: dir}
 	if !m.load() {
@@ -132,7 +132,7 @@ func (m *mender) verify(mended *Mended) error {
 	open := func(first engine.Rev) (vfs.File, error) {
 		f, err := m.dir.Open(m.segments[slices.Index(firsts, first)].File())
 		if err == nil && mended != nil && first == mended.first {
-			f = vfs.WithContent(f, mended.Content)
+			f = vfs.Content(mended.Content).Apply(f)
 		}
 		return f, err
 	}

@@ -120,10 +120,15 @@ func TestMend(t *testing.T) {
 				t.Fatalf("damage %d of %s is not rebuilt", i, s.File())
 			}
 
-			dir := vfs.At(vfs.OS, l.dir.Path())
-			dir.Substitute(mended.File, mended.Content)
+			info, err := l.dir.Stat(mended.File)
+			if err != nil {
+				t.Fatal(err)
+			}
+			patched := &vfs.Patched{FS: vfs.OS}
+			patched.Add(info, vfs.Content(mended.Content))
+			dir := vfs.At(patched, l.dir.Path())
 			if got, err := ReadSegmentFrom(dir, s.File(), 0); err != nil || !bytes.Equal(got, good) {
-				t.Fatalf("after Substitute, %s has %d bytes, %v; want the %d original ones", s.File(), len(got), err, len(good))
+				t.Fatalf("with the patch, %s has %d bytes, %v; want the %d original ones", s.File(), len(got), err, len(good))
 			}
 		}
 		l.put(s.File(), good)

@@ -49,6 +49,9 @@ const (
 // HasParity reports whether parity follows the footer of the table.
 func (p *Info) HasParity() bool { return p.flags&flagParity != 0 }
 
+// SizeWithoutParity returns the size of the file up to the end of its footer.
+func (t *Table) SizeWithoutParity() int64 { return t.footerEnd }
+
 // parityWidth returns w for a body of n sectors. It is a power of two, so that a writer, which
 // learns n last, can fold a wider parity.
 func parityWidth(n int64) int64 {
