@@ -260,9 +260,9 @@ func TestRetentionGoesOnAcrossRestores(t *testing.T) {
 		must(t, err)
 		db = localtest.Open(t, target, o)
 	}
-	first, _, err := db.Beginning(t.Context())
-	if err != nil || first < 4 || first > 6 {
-		t.Errorf("Beginning() = %d, %v, want a revision that is a little over a week old", first, err)
+	first, stamp, err := db.Beginning(t.Context())
+	if age := clock.Now().Sub(stamp.Time()); err != nil || age < 9*day || age > 15*day {
+		t.Errorf("Beginning() = %d, %v, of %v ago, want a revision from 10 to 14 days ago", first, err, age)
 	}
 	for v, err := range db.StoredVersions(t.Context(), "", "k") {
 		if err != nil || v.Rev < first {

@@ -246,6 +246,10 @@ func statesOf(t *testing.T, db *local.DB) map[engine.Rev]string {
 	must(t, err)
 	states := make(map[engine.Rev]string)
 	for rev := first; rev <= newest; rev++ {
+		_, err := db.Commit(t.Context(), rev)
+		if skipped, ok := errors.AsType[*engine.SkippedError](err); ok {
+			rev = skipped.Fork
+		}
 		states[rev] = "keys\n"
 		must(t, db.ViewAt(t.Context(), rev, func(tx engine.Tx) error {
 			for _, family := range []string{"", "other"} {

@@ -204,8 +204,10 @@ func TestRestoreInPlaceOfLaterStamps(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := fixture.Snapshot(t, localtest.Open(t, path, o))
-	if again.Rev != 3 {
-		t.Errorf("the snapshot after the restore is of revision %d, want 3", again.Rev)
+
+	// The old database was behind the snapshot, so the restore has skipped revisions.
+	if want := engine.ForkAfter(snap.Rev, snap.Stamp, clock.Now()) + 1; again.Rev != want {
+		t.Errorf("the snapshot after the restore is of revision %d, want %d", again.Rev, want)
 	}
 }
 

@@ -19,7 +19,7 @@ type calendar struct {
 	path string
 }
 
-const day = 24*time.Hour + time.Minute
+const day = 24 * time.Hour
 
 func newCalendar(t *testing.T) *calendar {
 	return &calendar{t: t, now: time.Now().Add(-100 * day), path: filepath.Join(t.TempDir(), "a.kv")}
@@ -37,7 +37,7 @@ func (c *calendar) with(f func(*local.DB) error) error {
 
 // writeAfter lets some time pass, and returns the revision of a write.
 func (c *calendar) writeAfter(d time.Duration) (rev engine.Rev) {
-	c.now = c.now.Add(d)
+	c.now = c.now.Add(d + time.Second)
 	err := c.with(func(db *local.DB) error {
 		return db.Update(c.t.Context(), func(tx engine.Tx) error {
 			tx.OnCommit(func(r engine.Rev) { rev = r })

@@ -246,14 +246,15 @@ func TestRestore(t *testing.T) {
 		t.Errorf("Check = %+v, %v, want clean", rep, err)
 	}
 	rev := fixture.Update(t, re, func(ctx context.Context, tx engine.Tx) error { return tx.Set("after", []byte("x")) })
-	if rev != info.Rev+1 {
-		t.Errorf("the first write got revision %d, want %d", rev, info.Rev+1)
+	fork := engine.ForkAfter(info.Rev, info.Stamp, o.Now())
+	if rev != fork+1 {
+		t.Errorf("the first write got revision %d, want %d", rev, fork+1)
 	}
 	re.Close()
 	re = localtest.Open(t, target, o)
 	rev = fixture.Update(t, re, func(ctx context.Context, tx engine.Tx) error { return tx.Delete("after") })
-	if rev != info.Rev+2 {
-		t.Errorf("the second write got revision %d, want %d", rev, info.Rev+2)
+	if rev != fork+2 {
+		t.Errorf("the second write got revision %d, want %d", rev, fork+2)
 	}
 	if rep, err := repair.Check(t.Context(), nil, target, true); err != nil || rep.Verdict != repair.VerdictClean {
 		t.Errorf("Check after writes = %+v, %v, want clean", rep, err)
@@ -275,8 +276,8 @@ func TestRestoreEmpty(t *testing.T) {
 		t.Fatalf("Restore = %v", err)
 	}
 	db := localtest.Open(t, target, local.Options{MustExist: true})
-	if rev := fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("a", nil) }); rev != 1 {
-		t.Errorf("the first revision is %d, want 1", rev)
+	if rev := fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("a", nil) }); rev != engine.MinFork+1 {
+		t.Errorf("the first revision is %d, want %d", rev, engine.MinFork+1)
 	}
 }
 

@@ -30,9 +30,14 @@ func forksIn(tx engine.Tx, after, upTo engine.Rev) ([]engine.Commit, error) {
 	return lister.Forks(after, upTo)
 }
 
+// A Viewer is the part of a store that reads its newest state.
+type Viewer interface {
+	View(ctx context.Context, fn func(engine.Tx) error) error
+}
+
 // CountCommits returns the number of commits in (after, upTo], including forks. Neither revision may
 // be a skipped one.
-func CountCommits(ctx context.Context, store engine.Store, after, upTo engine.Rev) (int64, error) {
+func CountCommits(ctx context.Context, store Viewer, after, upTo engine.Rev) (int64, error) {
 	count := upTo - after
 	if count < engine.MinFork {
 		return int64(count), nil

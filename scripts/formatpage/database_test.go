@@ -17,6 +17,8 @@ type database struct {
 	manifest manifest
 	versions []version // of tables and of the log behind them
 	newest   uint64
+
+	revisions []uint64 // of the records in the log
 }
 
 type manifest struct {
@@ -198,9 +200,18 @@ func (db *database) record(b []byte, before part) (part, error) {
 	if err := sealed(b); err != nil {
 		return r, err
 	}
-	rev := r.number("revision")
+	rev, rest := r.number("revision"), r.fields["operations"]
+	previous := rev - 1
+	if isFork := r.number("flags")&2 != 0; isFork {
+		fork, err := db.page.take("Fork", rest)
+		if err != nil {
+			return r, err
+		}
+		previous, rest = previous-fork.number("skipped"), fork.rest
+	}
+	db.revisions = append(db.revisions, rev)
 	if string(r.fields["magic"]) != "kv" || (before.fields != nil &&
-		((before.number("n") > 0 && r.number("before") != before.number("checksum")) || rev != before.number("revision")+1)) {
+		((before.number("n") > 0 && r.number("before") != before.number("checksum")) || previous != before.number("revision"))) {
 		return r, errors.New("it does not follow the record before")
 	}
 	if rev <= db.manifest.folded {
@@ -210,7 +221,6 @@ func (db *database) record(b []byte, before part) (part, error) {
 	}
 	db.newest = max(db.newest, rev)
 	as := version{rev: rev, stamp: r.number("stamp"), origin: r.number("origin")}
-	rest := r.fields["operations"]
 	for range r.number("n") {
 		if rest, err = db.operation(rest, as); err != nil {
 			return r, err

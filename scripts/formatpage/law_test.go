@@ -105,7 +105,11 @@ func compareAll(t *testing.T, files map[string][]byte) *database {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	for rev := max(decoded.manifest.history-1, 1); rev <= decoded.newest; rev++ {
+	first := max(decoded.manifest.history-1, 1)
+	for _, rev := range append([]uint64{first}, decoded.revisions...) {
+		if rev < first {
+			continue
+		}
 		compare(t, db, engine.Rev(rev), func(moment uint64) map[string]version { return decoded.at(rev, moment) })
 	}
 	return decoded
@@ -139,6 +143,14 @@ func TestGolden(t *testing.T) {
 func TestGoldenWithParity(t *testing.T) {
 	if db := compareAll(t, filesOf(t, "../../engine/local/testdata/golden-parity")); db.newest != 162 {
 		t.Errorf("revision %d, want 162", db.newest)
+	}
+}
+
+// So does a database that was restored twice. One fork is in the history, and one in the tail.
+func TestGoldenWithForks(t *testing.T) {
+	db := compareAll(t, filesOf(t, "../../engine/local/testdata/golden-forks"))
+	if got := db.at(db.newest, 0)["\x00k"]; len(db.revisions) != 6 || got.value != "d" || got.rev < 2*uint64(engine.MinFork) {
+		t.Errorf("the log has the revisions %d, and k is %+v; want four writes, two forks, and d", db.revisions, got)
 	}
 }
 
