@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/scripts/search"
 	"kvsh/scripts/testenv"
 )
@@ -61,7 +62,12 @@ func (l *backupLife) damageOneFile() (path, harm string) {
 	path = files[l.r.IntN(len(files))]
 	b, err := os.ReadFile(path)
 	l.must(err)
-	at := l.r.IntN(len(b))
+	at := l.r.IntN(tabletest.FooterEnd(b))
+	if at%4 != 0 { // Sometimes the parity survives, and may mend the damage.
+		l.must(destroyParityOf(path))
+		b, err = os.ReadFile(path)
+		l.must(err)
+	}
 	switch harm = []string{"flip", "zero", "truncate", "remove"}[l.r.IntN(4)]; harm {
 	case "flip":
 		b[at] ^= 1 << l.r.IntN(8)

@@ -285,6 +285,7 @@ func TestBackupWithWhatARepairLostStays(t *testing.T) {
 		_, err = log.WriteAt([]byte("#"), 36)
 		j.must(err)
 		j.must(log.Close())
+		j.must(destroyParityOf(log.Name()))
 		j.must(os.Rename("backups", "elsewhere"))
 		j.run("a.kv", "repair", "--apply", "--accept-loss", "1")
 		j.must(os.Rename("elsewhere", "backups"))

@@ -126,6 +126,7 @@ func (c crashSite) zero(name string, offset, size int) {
 	data := c.read(name)
 	clear(data[offset : offset+size])
 	c.write(name, data)
+	c.must(destroyParityOf(filepath.Join(crashedDB, name)))
 }
 
 // restart makes MARK name an earlier start of the machine.

@@ -366,6 +366,9 @@ func TestMoveAfterRepair(t *testing.T) {
 	if err := errors.Join(err, os.WriteFile(segment, bytes.ReplaceAll(content, []byte("INTACT"), []byte("broken")), 0o600)); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Truncate("a.kv/MARK", 100); err != nil { // That removes the parity of the log.
+		t.Fatal(err)
+	}
 	mustRunKvsh(t, "", "-y", "a.kv", "repair", "--apply", "--accept-loss", "1")
 	wantFailure(t, 6, "a repair has left a gap", "--dry-run", "restore", "--history", "a.kv", "--to", url)
 	snapshot := mustRunKvsh(t, "", "-q", "a.kv", "snapshot", "save", "--history", "-")

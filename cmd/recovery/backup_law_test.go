@@ -19,6 +19,7 @@ import (
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/engine/local"
 	"kvsh/scripts/search"
 	"kvsh/scripts/testenv"
@@ -227,9 +228,9 @@ func (m *backupModel) damage() {
 	good, err := os.ReadFile(name)
 	m.must(err)
 	bad := slices.Clone(good)
-	bad[m.r.IntN(len(bad))] ^= 1 << m.r.IntN(8)
+	bad[m.r.IntN(tabletest.FooterEnd(bad))] ^= 1 << m.r.IntN(8)
 	if m.r.IntN(2) == 0 {
-		bad = bad[:m.r.IntN(len(bad))]
+		bad = bad[:m.r.IntN(tabletest.FooterEnd(good))]
 	}
 	m.must(os.WriteFile(name, bad, 0o600))
 	if got, err := m.restore(times.Moment{}); err == nil && got != m.values[m.saved] {

@@ -213,6 +213,10 @@ func damageTable(database string) error {
 	if err != nil {
 		return err
 	}
+	// One place would be rebuilt from parity. Two that are 1 MiB apart share their sector of parity.
 	_, err = f.WriteAt([]byte("damage"), size/2)
+	if err == nil && size/2 > 1<<20 {
+		_, err = f.WriteAt([]byte("damage"), size/2-1<<20)
+	}
 	return errors.Join(err, f.Close())
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/scripts/search"
 )
 
@@ -119,8 +120,9 @@ func TestRestoreDrill(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	tabletest.DestroyParity(b)
 	// Damage in the data is found in the chosen file. With damage in the footer, no file can be chosen.
-	for offset, want := range map[int]int{80: 4, len(b) - 20: 1} {
+	for offset, want := range map[int]int{80: 4, tabletest.FooterEnd(b) - 20: 1} {
 		b[offset] ^= 1
 		if err := os.WriteFile(names[0], b, 0o600); err != nil {
 			t.Fatal(err)

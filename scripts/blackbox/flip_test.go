@@ -153,6 +153,7 @@ func readFlipped(t *testing.T, d db, what, name string, want map[string]string) 
 	c := d.run(t, "", "check")
 	switch {
 	case c.code == 0 && r.code == 0 && advisory.MatchString(name):
+	case c.code == 0 && r.code == 0 && strings.Contains(c.stderr, name+": the data is intact, but its parity is damaged"):
 	case c.code == 4, c.code == 3 && r.code != 0:
 		if out := c.stdout + c.stderr; !strings.Contains(out, filepath.Base(name)) {
 			t.Errorf("%s: check does not name the file: %s", what, short(out))

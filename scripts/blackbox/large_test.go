@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/engine/disk/table/tabletest"
 	"kvsh/scripts/search"
 	"kvsh/scripts/testenv"
 )
@@ -192,6 +193,7 @@ func (d db) damageValue(t *testing.T, value string) {
 		}
 		damaged := []byte(content)
 		damaged[at] ^= 1
+		tabletest.DestroyParity(damaged)
 		if err := os.WriteFile(filepath.Join(string(d), name), damaged, 0o600); err != nil {
 			t.Fatal(err)
 		}

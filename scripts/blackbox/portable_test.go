@@ -105,6 +105,7 @@ kvsh stick/a.kv lock job:1 -- sh -c '
 	kvsh -q stick/a.kv lock --wait 0s job:1 -- true || echo $?'
 kvsh stick/a.kv set lost 1
 printf x | dd of="$(ls stick/a.kv/log/*)" bs=1 seek=4 conv=notrunc 2>/dev/null
+dd if=/dev/null of=stick/a.kv/MARK bs=1 seek=100 2>/dev/null # the parity
 kvsh -q stick/a.kv repair --apply --accept-loss 1 >plan 2>&1
 grep -o 'revision 6 is lost' plan
 kvsh -q stick/a.kv sync --create --once stick/b.kv
