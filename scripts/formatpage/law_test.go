@@ -146,7 +146,7 @@ func TestGoldenWithParity(t *testing.T) {
 	}
 }
 
-// So does a database that was restored twice. One fork is in the history, and one in the tail.
+// So does a database that was restored twice.
 func TestGoldenWithForks(t *testing.T) {
 	db := compareAll(t, filesOf(t, "../../engine/local/testdata/golden-forks"))
 	if got := db.at(db.newest, 0)["\x00k"]; len(db.revisions) != 6 || got.value != "d" || got.rev < 2*uint64(engine.MinFork) {
