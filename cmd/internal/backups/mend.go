@@ -10,9 +10,9 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A plain snapshot has parity, from which a bad sector can be rebuilt. A restore treats a damaged
-// file that its parity rebuilds in full much like a compressed one, and reads a temporary intact
-// copy. Everything else, such as a listing or pruning, still sees the damage.
+// A plain snapshot has parity, from which a bad sector can be rebuilt. A restore or a repair treats
+// a damaged file that its parity rebuilds in full much like a compressed one, and reads a temporary
+// intact copy. Everything else, such as a listing or pruning, still sees the damage.
 
 // MendedText returns the warning for a restore from the damaged snapshot at path.
 func MendedText(path string) string {
@@ -42,12 +42,23 @@ func (b *Backup) readMended(ctx context.Context) {
 // HasDamagedParity reports whether a backup that has passed Verify has lost its protection against
 // a bad sector.
 func (b *Backup) HasDamagedParity(ctx context.Context) bool {
+	return errors.Is(b.verifyParity(ctx), engine.ErrDamaged)
+}
+
+var errNoParity = errors.New("the snapshot has no parity")
+
+// verifyParity returns errNoParity or an engine.ErrDamaged if a plain snapshot is not protected
+// against a bad sector.
+func (b *Backup) verifyParity(ctx context.Context) error {
 	t, err := snapshotfile.Open(vfs.OS, b.Path)
 	if err != nil {
-		return false // The file is compressed or encrypted.
+		return nil // The file is compressed or encrypted.
 	}
 	defer t.Release()
-	return errors.Is(t.VerifyParity(ctx), engine.ErrDamaged)
+	if !t.Info.HasParity() {
+		return errNoParity
+	}
+	return t.VerifyParity(ctx)
 }
 
 // Mend reads a source that is a plain snapshot file, and reports whether it is damaged but can be

@@ -31,7 +31,7 @@ func (d Database) Nearby() []Backup {
 func (b *Backup) Alternatives() []Backup {
 	d := Database{Backup: *b}
 	d.Name = b.likelyName()
-	return d.LikelyBackups(d.listNearby(List), "")
+	return d.LikelyBackups(d.listNearby(listForRestore), "")
 }
 
 // likelyName returns the Name, or guesses it from a file name that the user has chosen.

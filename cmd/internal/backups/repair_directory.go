@@ -25,7 +25,7 @@ const SkippedFormat = "skipped %s: it is damaged"
 // chooses. It keeps an unpacked copy of a compressed or encrypted snapshot only if the repair may
 // need it.
 func (r *RepairSources) AddDirectory(ctx context.Context, database, dir string, keys *Keys, o *repair.Options) (Notices, error) {
-	all, err := List(dir)
+	all, err := listForRestore(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -93,8 +93,13 @@ func (s *directoryScan) add(ctx context.Context, b Backup) error {
 		return s.skipOrFail(b, err)
 	}
 
-	// An unencrypted file is tried even if its metadata cannot be read.
-	file, err := s.sources.FileOf(ctx, fileSource(b, s.keys))
+	// An unencrypted file is tried even if its metadata cannot be read. Only the newest one is
+	// mended, because that means reading all of it.
+	source := fileSource(b, s.keys)
+	if isNewest := len(s.added) == 0; isNewest && source.Mend(ctx) {
+		s.notices.warnf("%s", MendedText(b.Path))
+	}
+	file, err := s.sources.FileOf(ctx, source)
 	if err != nil {
 		return s.skipOrFail(b, err)
 	}
