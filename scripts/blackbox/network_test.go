@@ -140,7 +140,7 @@ func TestSecondHostIsRefused(t *testing.T) {
 	)
 	for _, args := range []string{
 		"set k 4", "import all.jsonl", "undo", "compact", "config history.keep 90d", "forget --yes k",
-		"restore --replace --yes s.kvs", "sync --once b.kv",
+		"restore --replace --yes s.kvs", "sync --once b.kv", "lock job -- true", "work --yes --prefix k -- false",
 	} {
 		d.refuses("one", "on two 2 a.kv "+args)
 	}

@@ -112,9 +112,10 @@ func (w *Writer) encode() []byte {
 	return fmt.Appendf(nil, "%-*s\n", writerFileSize-1, w.mount+" "+w.host)
 }
 
-// decodeWriter is the inverse of Writer.encode. It decodes an empty file as the zero Writer.
+// decodeWriter is the inverse of Writer.encode. It decodes an empty file as the zero Writer, and so
+// the zeros that a power failure may leave.
 func decodeWriter(content []byte) Writer {
-	mount, host, _ := strings.Cut(strings.TrimRight(string(content), " \n"), " ")
+	mount, host, _ := strings.Cut(strings.TrimRight(string(content), " \n\x00"), " ")
 	return Writer{host: host, mount: mount}
 }
 

@@ -71,7 +71,13 @@ func (s Set) Hold(ctx context.Context, name string, wait time.Duration) (*Held, 
 		return nil, engine.ErrReadOnly
 	}
 
-	vfs.VolumeOf(s.Path).WarnOfNetwork(s.Path, s.Note)
+	// A lock on a network drive does not keep out the host that writes to the database.
+	volume, dir := vfs.VolumeOf(s.Path), vfs.At(vfs.OS, s.Path)
+	volume.WarnOfNetwork(s.Path, s.Note)
+	if err := manifest.WriterOn(volume, dir).Check(dir); err != nil {
+		return nil, err
+	}
+
 	f, err := lockfile.Take(ctx, s.Path, name, wait)
 	if err != nil {
 		return nil, err
