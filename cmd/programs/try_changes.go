@@ -105,7 +105,7 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 		if err != nil {
 			return err
 		}
-		conflicts, err = applyAll(tx, each, stale)
+		conflicts, err = applyAll(tx, markingIncrements(tx, before, after, each), stale)
 		return err
 	})
 	// Check for a restore again, because the user may have taken a long time to answer.
@@ -225,6 +225,23 @@ func staleReads(tx, before engine.Tx, reads []dbconn.QueuedKey) (stale []dbconn.
 		}
 	}
 	return stale, nil
+}
+
+// markingIncrements returns a walk like each, which also marks in tx the keys that CMD has
+// incremented between two states of the copy. Otherwise a sync would take them for plain writes.
+func markingIncrements(tx, before, after engine.Tx, each changeWalk) changeWalk {
+	return func(visit func(string, history.Difference) error) error {
+		return each(func(family string, d history.Difference) error {
+			if err := visit(family, d); err != nil || d.New == nil {
+				return err
+			}
+			mark, err := history.LastVersion(after, history.IncrementFamily, history.IncrementKey(family, d.Key))
+			if err != nil || mark.Rev <= before.Rev() {
+				return err
+			}
+			return history.MarkIncrement(tx, family, d.Key, d.New.Expires)
+		})
+	}
 }
 
 // applyAll makes the changes in tx. If other processes have changed some of the keys, it returns

@@ -21,7 +21,7 @@ import (
 //	expiry  that of the counter, but at most KeepEnds after the mark was written
 //
 // Deleting a counter leaves its mark to expire, so that other deletes cost nothing more. So does
-// forget, because a mark has neither the name nor a value.
+// forget, because a mark has no value, and only a hash of the name.
 
 // IncrementFamily holds the marks of increments.
 const IncrementFamily = ".incr"
