@@ -96,7 +96,7 @@ func (f *RevFinder) Add(rev Rev, stamp Stamp) {
 	if date <= f.at {
 		f.replaceMatch(rev, date)
 	} else {
-		f.addLaterCommit(rev, date)
+		f.addLaterCommit(date)
 	}
 	f.last, f.lastStamp, f.lastDate = rev, stamp, date
 }
@@ -137,7 +137,7 @@ func (f *RevFinder) Find() (rev Rev, ambiguity *AmbiguousTimeError) {
 func (f *RevFinder) finalMatch() timeMatch {
 	end := *f
 	end.skipPredating(f.now)
-	end.addLaterCommit(f.last+1, f.now)
+	end.addLaterCommit(f.now)
 	return end.match
 }
 
@@ -192,11 +192,12 @@ func (f *RevFinder) replaceMatch(rev Rev, date int64) {
 	}
 }
 
-// addLaterCommit handles a commit that is dated after the time.
-func (f *RevFinder) addLaterCommit(rev Rev, date int64) {
+// addLaterCommit handles a commit that is dated after the time. If it changes the match, Needs has
+// asked for the commit before it, so that is f.last.
+func (f *RevFinder) addLaterCommit(date int64) {
 	isFirstAfterMatch := f.match.nextDate == noDate
 	if isFirstAfterMatch || f.castsDoubtOnEarlierDates(date) {
-		f.match.nextDate, f.match.lastCandidate = date, rev-1
+		f.match.nextDate, f.match.lastCandidate = date, f.last
 	}
 }
 

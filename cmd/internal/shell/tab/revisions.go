@@ -54,20 +54,28 @@ func completeRevisions(s *session.Session, word string) lookup {
 
 // recentRevisions returns the latest revisions that begin with digits, newest first.
 func recentRevisions(ctx context.Context, s *session.Session, newest engine.Rev, digits string) []repl.Candidate {
-	oldest := newest - min(revisionsRead, newest) + 1
-
 	var found []repl.Candidate
 	now := time.Now()
-	_ = changes.EachVisibleCommit(ctx, s, oldest, newest, func(r *repair.Record) error {
-		text := strconv.FormatUint(uint64(r.Rev), 10)
-		if r.Bad == "" && strings.HasPrefix(text, digits) {
-			found = append(found, repl.Candidate{Text: text, Note: revisionNote(r, now)})
-		}
-		if len(found) == revisionsShown {
-			return query.ErrEnough
-		}
-		return ctx.Err()
-	})
+
+	// The revisions that a fork has skipped do not count as read, so the search begins anew below it.
+	for newest > 0 {
+		from, to := newest-min(revisionsRead, newest)+1, newest
+		newest = 0
+		_ = changes.EachVisibleCommit(ctx, s, from, to, func(r *repair.Record) error {
+			if r.Skipped > 0 {
+				newest = r.Previous()
+				return query.ErrEnough
+			}
+			text := strconv.FormatUint(uint64(r.Rev), 10)
+			if r.Bad == "" && strings.HasPrefix(text, digits) {
+				found = append(found, repl.Candidate{Text: text, Note: revisionNote(r, now)})
+			}
+			if len(found) == revisionsShown {
+				return query.ErrEnough
+			}
+			return ctx.Err()
+		})
+	}
 	return found
 }
 
