@@ -16,6 +16,7 @@ import (
 	"kvsh/cmd/internal/message/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine/ospath"
+	"kvsh/engine/vfs"
 )
 
 var InitSpec = cmdline.Spec{
@@ -102,6 +103,8 @@ func initDatabase(ctx context.Context, s *session.Session) error {
 	switch {
 	case err != nil && !wouldMakeParents:
 		return withParentHint(err, s.Path())
+	case existed && !s.Settings.DryRun && vfs.VolumeOf(s.Path()).IsShared():
+		s.Note(s.Path() + " exists already; from now on, only this host may write to it")
 	case existed:
 		s.Note(s.Path() + " exists already")
 	case s.Settings.DryRun:

@@ -19,6 +19,12 @@ func MendedText(path string) string {
 	return path + " is damaged, but its parity has rebuilt everything in it"
 }
 
+// canMend reports whether the file at path is a damaged snapshot that its parity rebuilds in full.
+func canMend(path string) bool {
+	_, ok := snapshotfile.Mend(context.Background(), path)
+	return ok
+}
+
 // listForRestore is like List, but also describes the files that need their parity to be opened.
 func listForRestore(dir string) ([]Backup, error) {
 	all, err := List(dir)

@@ -197,7 +197,11 @@ func (r *jobRun) warnOfDamagedFiles(all []Backup) {
 
 // warnOfDamage warns if err says that an earlier snapshot is damaged.
 func (r *jobRun) warnOfDamage(path string, err error) {
-	if errors.Is(err, engine.ErrDamaged) {
+	switch {
+	case !errors.Is(err, engine.ErrDamaged):
+	case canMend(path):
+		r.notices.warnf("%s is damaged, but restore can rebuild it from parity; check the disk", path)
+	default:
 		r.notices.warnf("%s is damaged; check the disk, and remove the file with snapshot rm", path)
 	}
 }
