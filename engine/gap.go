@@ -18,8 +18,8 @@ type Gap struct {
 	// be in a gap of each kind.
 	Inexact bool
 
-	// OpenEnd means that the repair could not tell whether the log ended at Last. Later transactions may be lost, and
-	// their revisions are used again. Such a gap has one revision and is also Inexact.
+	// OpenEnd means that the repair could not tell whether the log ended at Last. Later transactions may be lost.
+	// Such a gap has one revision and is also Inexact.
 	OpenEnd bool
 
 	// Unproven means that the repair took data for these states from a snapshot that may come from

@@ -25,8 +25,8 @@ var _ history.ForkLister = (*familyTx)(nil)
 // forkIfPlanned commits the fork that a restore has planned, if it is due. stamp is the stamp that
 // the caller's transaction would have had. The group then continues after the fork.
 func (group *commitGroup) forkIfPlanned(db *DB, stamp engine.Stamp) (hasForked bool, err error) {
-	if len(group.records) > 0 || group.rev != db.writer.man.Flushed.Rev {
-		return false, nil // A restore leaves the whole log flushed, so there has been a commit since.
+	if len(group.records) > 0 {
+		return false, nil
 	}
 	rev, isDue := db.writer.man.ForkAfter(group.rev)
 	if !isDue {
@@ -100,6 +100,17 @@ func writeForkSegments(dir *vfs.Dir, end log.Position, rev engine.Rev, encoded [
 	}
 	_, err = f.WriteAt(log.AppendFrame(nil, encoded), 0)
 	return vfs.Finish(f, err)
+}
+
+// NextRev returns the revision that the next commit after the state of t gets. Package syncer
+// finds the method through an interface of its own.
+func (t *familyTx) NextRev() (engine.Rev, error) {
+	base, err := t.pinnedBase()
+	if err != nil {
+		return 0, err
+	}
+	fork, _ := base.Man.ForkAfter(t.Rev())
+	return max(fork, t.Rev()) + 1, nil
 }
 
 // Forks implements history.ForkLister. It reads only the segments whose names show that they span

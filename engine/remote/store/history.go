@@ -34,6 +34,9 @@ func (s *Store) ViewAt(ctx context.Context, at engine.Rev, fn func(engine.Tx) er
 		if err := record.CheckState(at); err != nil {
 			return err
 		}
+		if record.Skips(at) {
+			at = record.Previous()
+		}
 
 		// Keys expire as of the commit. But a trim may have removed any key that expired up to
 		// head.Trimmed, so all of these keys count as expired.

@@ -119,7 +119,7 @@ func (in *Interval) firstWrite(k dbconn.QueuedKey) (stamp engine.Stamp, isWritte
 // readFirstWrites finds the first write of every key in in.log, which may run in either direction.
 func (in *Interval) readFirstWrites() (map[dbconn.QueuedKey]engine.Stamp, error) {
 	stamps := make(map[dbconn.QueuedKey]engine.Stamp)
-	// Count the commits, because a log that runs forward would wait for new ones after the last.
+	// Count the revisions, because a log that runs forward would wait for new ones after the last.
 	unread := in.To.Rev() - in.From.Rev()
 	for c, err := range in.log {
 		if err != nil {
@@ -135,10 +135,10 @@ func (in *Interval) readFirstWrites() (map[dbconn.QueuedKey]engine.Stamp, error)
 			}
 		}
 
-		unread--
-		if unread == 0 {
+		if unread <= 1+c.Skipped {
 			break
 		}
+		unread -= 1 + c.Skipped
 	}
 	return stamps, nil
 }
