@@ -219,17 +219,16 @@ func (l *life) moveToBackup() {
 func (l *life) checkCutAnywhere(file backup.Info) {
 	t, ctx := l.t, l.t.Context()
 	db := l.handle(file.Path)
-	first, _, err := db.Beginning(ctx)
-	must(t, err)
-	at := first + engine.Rev(l.r.Uint64N(uint64(file.Rev-first)+1))
+	want := statesOf(t, db)
+	revs := slices.Sorted(maps.Keys(want))
+	at := revs[l.r.IntN(len(revs))]
 
 	path, target := filepath.Join(t.TempDir(), "cut.kvs"), filepath.Join(fixture.Dir(t), "cut.kv")
-	_, err = db.SaveSnapshot(ctx, at, local.SnapshotOptions{Path: path, History: true})
+	_, err := db.SaveSnapshot(ctx, at, local.SnapshotOptions{Path: path, History: true})
 	must(t, err)
 	_, err = backup.Restore(ctx, path, target, optionsOf(l.options))
 	must(t, err)
 
-	want := statesOf(t, db)
 	maps.DeleteFunc(want, func(rev engine.Rev, _ string) bool { return rev > at })
 	if got := statesOf(t, l.handle(target)); !maps.Equal(got, want) {
 		t.Fatalf("the states up to revision %d = %v, want %v", at, got, want)

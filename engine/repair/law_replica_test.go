@@ -28,7 +28,7 @@ import (
 func (w *world) send(replica string) { w.must(w.trySend(replica)) }
 
 func (w *world) trySend(replica string) (sendErr error) {
-	w.logf("send revision %d", len(w.truth)-1)
+	w.logf("send revision %d", w.truth.rev())
 	w.with(w.path, func(db *local.DB) error {
 		in, out := io.Pipe()
 		answers, answer := io.Pipe()
@@ -102,8 +102,8 @@ func (w *world) checkState(db *local.DB, rev engine.Rev) {
 			w.must(err)
 			got[strings.Clone(e.Key)] = string(e.Value)
 		}
-		if !maps.Equal(got, w.truth[rev]) {
-			return fmt.Errorf("state at revision %d = %.12q, want %.12q", rev, got, w.truth[rev])
+		if !maps.Equal(got, w.truth.at(rev)) {
+			return fmt.Errorf("state at revision %d = %.12q, want %.12q", rev, got, w.truth.at(rev))
 		}
 		return nil
 	}))

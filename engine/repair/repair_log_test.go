@@ -48,10 +48,10 @@ func TestBadSectorAfterMarkIsLoss(t *testing.T) {
 	}
 }
 
-// The segments of a newer database remain if an older copy is put over it. Only an exact MARK proves
-// that this database never acknowledged their records.
-func TestLeftoversAreLossAfterRestart(t *testing.T) {
-	for hasRestarted, want := range map[bool]int64{false: 0, true: 2} {
+// The segments of a newer database remain if an older copy is put over it. Their records are a loss
+// even if MARK is exact, because it may be a part of the older copy.
+func TestLeftoversAreLoss(t *testing.T) {
+	for _, hasRestarted := range []bool{false, true} {
 		w := newWorld(t)
 		w.write("a")
 		older := w.copyOf(w.path)
@@ -72,8 +72,8 @@ func TestLeftoversAreLossAfterRestart(t *testing.T) {
 		}
 
 		plan, err := repair.To(t.Context(), older, w.newPath("repaired"), repair.Options{})
-		if err != nil || plan.Transactions != want || plan.Rev != 1 {
-			t.Errorf("restarted %t: To = %+v, %v, want revision 1 and %d lost transactions", hasRestarted, plan, err, want)
+		if err != nil || plan.Transactions != 2 || plan.Rev != 1 {
+			t.Errorf("restarted %t: To = %+v, %v, want revision 1 and 2 lost transactions", hasRestarted, plan, err)
 		}
 	}
 }

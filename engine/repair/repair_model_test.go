@@ -28,15 +28,35 @@ import (
 	"kvsh/scripts/search"
 )
 
-// A timeline is the true history of one copy of a database: its state after each revision, starting with revision 0.
-type timeline []map[string]string
+// A timeline is the true history of one copy of a database: its state after each commit, oldest first. Revisions may be skipped.
+type timeline []moment
 
-func (h timeline) newest() map[string]string { return h[len(h)-1] }
+// A moment is the state of a database from a revision on.
+type moment struct {
+	rev   engine.Rev
+	state map[string]string
+}
+
+// emptyTimeline returns the timeline of a database without commits.
+func emptyTimeline() timeline { return timeline{{state: map[string]string{}}} }
+
+func (h timeline) newest() map[string]string { return h[len(h)-1].state }
+func (h timeline) rev() engine.Rev           { return h[len(h)-1].rev }
+
+// at returns the state at a revision.
+func (h timeline) at(rev engine.Rev) map[string]string {
+	for _, m := range slices.Backward(h) {
+		if m.rev <= rev {
+			return m.state
+		}
+	}
+	return nil
+}
 
 // changes reports whether one of the revisions from first to last changed a key.
 func (h timeline) changes(key string, first, last engine.Rev) bool {
-	for rev := max(first, 1); rev <= last && rev < engine.Rev(len(h)); rev++ {
-		if h[rev][key] != h[rev-1][key] {
+	for i := 1; i < len(h); i++ {
+		if first <= h[i].rev && h[i].rev <= last && h[i].state[key] != h[i-1].state[key] {
 			return true
 		}
 	}
@@ -63,7 +83,7 @@ func newWorld(t *testing.T) *world {
 		root = t.TempDir()
 	}
 	t.Cleanup(func() { os.RemoveAll(root) })
-	return &world{t: t, root: root, path: filepath.Join(root, "db"), truth: timeline{{}}, states: make(map[string]map[string]string)}
+	return &world{t: t, root: root, path: filepath.Join(root, "db"), truth: emptyTimeline(), states: make(map[string]map[string]string)}
 }
 
 func (w *world) must(err error) {
@@ -96,7 +116,7 @@ func (w *world) with(path string, f func(*local.DB) error) {
 // gets a value that lasts until the next call of expire.
 func (w *world) commit(path string, h timeline, keys ...string) timeline {
 	w.ticks++
-	w.logf("%s: revision %d writes %v", filepath.Base(path), len(h), keys)
+	w.logf("%s: write %v", filepath.Base(path), keys)
 	state := maps.Clone(h.newest())
 	writes := func(yield func(engine.Write, error) bool) {
 		for _, key := range keys {
@@ -116,11 +136,15 @@ func (w *world) commit(path string, h timeline, keys ...string) timeline {
 			}
 		}
 	}
-	w.with(path, func(db *local.DB) error {
-		_, err := db.Load(w.t.Context(), writes, engine.Replace)
+	var rev engine.Rev
+	w.with(path, func(db *local.DB) (err error) {
+		if _, err = db.Load(w.t.Context(), writes, engine.Replace); err == nil {
+			rev, err = engine.NewestRev(w.t.Context(), db)
+		}
 		return err
 	})
-	return append(slices.Clip(h), state)
+	w.logf("  as revision %d", rev)
+	return append(slices.Clip(h), moment{rev, state})
 }
 
 func (w *world) write(keys ...string) { w.truth = w.commit(w.path, w.truth, keys...) }
@@ -139,7 +163,7 @@ func (w *world) expire() {
 
 // setNewest changes the true state without a commit.
 func (w *world) setNewest(state map[string]string) {
-	w.truth = append(slices.Clone(w.truth[:len(w.truth)-1]), state)
+	w.truth = append(slices.Clone(w.truth[:len(w.truth)-1]), moment{w.truth.rev(), state})
 }
 
 // importTable sets a key to a value so large that it goes to a table of its own instead of the log.
@@ -168,7 +192,7 @@ func (w *world) commitRandom(r *rand.Rand, path string, h timeline) timeline {
 
 func (w *world) save(path string, h timeline) string {
 	file := w.newPath("snapshot")
-	w.logf("%s: %s at revision %d", filepath.Base(path), filepath.Base(file), len(h)-1)
+	w.logf("%s: %s at revision %d", filepath.Base(path), filepath.Base(file), h.rev())
 	w.with(path, func(db *local.DB) error {
 		_, err := db.Snapshot(w.t.Context(), file)
 		return err
@@ -206,9 +230,7 @@ func (w *world) restore(file string) {
 	_, _, err := backup.RestoreInPlace(w.t.Context(), file, w.path, backup.Options{Now: w.now})
 	w.must(err)
 	_, rev := w.read(w.path)
-	for engine.Rev(len(w.truth)) <= rev {
-		w.truth = append(slices.Clip(w.truth), w.states[file])
-	}
+	w.truth = append(slices.Clip(w.truth), moment{rev, w.states[file]})
 }
 
 func (w *world) read(path string) (state map[string]string, rev engine.Rev) {
@@ -258,12 +280,12 @@ func (w *world) live(r *rand.Rand, canDiverge bool) {
 			file, side := w.snapshots[r.IntN(len(w.snapshots))], w.newPath("restored")
 			_, err := backup.Restore(w.t.Context(), file, side, backup.Options{Now: w.now})
 			w.must(err)
-			w.save(side, w.commitRandom(r, side, timeline{w.states[file]}))
+			w.save(side, w.commitRandom(r, side, timeline{{state: w.states[file]}}))
 		}
 	}
 	if canDiverge && r.IntN(3) == 0 {
 		foreign := w.newPath("foreign")
-		w.save(foreign, w.commitRandom(r, foreign, timeline{{}}))
+		w.save(foreign, w.commitRandom(r, foreign, emptyTimeline()))
 	}
 }
 
@@ -397,7 +419,7 @@ func (w *world) admits(plan *repair.Plan, key, value string) bool {
 	if slices.ContainsFunc(plan.Warnings, func(warning string) bool { return strings.Contains(warning, strconv.Quote(key)) }) {
 		return true
 	}
-	isOurs := value == "" || slices.ContainsFunc(w.truth, func(state map[string]string) bool { return state[key] == value })
+	isOurs := value == "" || slices.ContainsFunc(w.truth, func(m moment) bool { return m.state[key] == value })
 	for _, l := range plan.Lost {
 		if l.Key == key {
 			return string(l.Value) == value && (isOurs || l.Unproven)
