@@ -215,8 +215,8 @@ func skipGaps(gaps []engine.Gap, after engine.Rev) engine.Rev {
 // that commit.
 func (s *sender) announceStart(ctx context.Context, base *view.Base, after, newest engine.Rev) (commitID, error) {
 	start, err := s.db.commitID(base, after)
-	if err == nil && start.origin == 0 {
-		// The origin is unknown, so a repair may have made up the record.
+	if err == nil && (start.origin == 0 || base.Man.IsFork(after)) {
+		// A repair may have made up the record.
 		start.stamp, err = s.db.stampInCopies(ctx, start)
 	}
 	if err != nil {

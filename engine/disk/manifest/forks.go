@@ -46,6 +46,11 @@ func (m *Manifest) ForkAfter(previous engine.Rev) (rev engine.Rev, ok bool) {
 	return 0, false
 }
 
+// IsFork reports whether rev is the revision of a listed fork.
+func (m *Manifest) IsFork(rev engine.Rev) bool {
+	return slices.ContainsFunc(m.Forks(), func(f Fork) bool { return f.Rev == rev })
+}
+
 // PlanFork makes the first write to a new database skip revisions. m must have its final history
 // and its final flushed position.
 func (m *Manifest) PlanFork(now time.Time) {
