@@ -117,7 +117,7 @@ func (w *logWriter) openReaders() (firstSupplied []log.Position, err error) {
 func (b *builder) realCommitsOfLostRecords(firstSupplied []log.Position) []log.Position {
 	// The sort is stable, so of two commits with the same revision, the one listed first wins. A
 	// record from a snapshot takes precedence over the last commit of a snapshot.
-	commits := slices.Concat(firstSupplied, b.log.authoritativeCommits, b.plausibleCommits(firstSupplied))
+	commits := slices.Concat(firstSupplied, b.log.authoritativeCommits, b.plausibleCommits(firstSupplied), b.log.forks)
 
 	// MANIFEST or MARK may have the stamp of the last commit. Without it, that revision would
 	// change its date at the next flush.

@@ -200,7 +200,7 @@ func firstIntactRev(man *manifest.Manifest) engine.Rev {
 
 // checkRecords returns the revision after the last record that rule 2 excludes, or wholeHistory. It
 // returns errOtherTimeline if one of the other records contradicts the retained history of the
-// database.
+// database. It also remembers the stamps of the forks.
 func (g *gatherer) checkRecords(h *savedHistory) (afterExcluded engine.Rev, err error) {
 	err = unpack.EachRecord(g.ctx, h.Table, func(r *log.Record, _ []byte) error {
 		switch {
@@ -208,6 +208,8 @@ func (g *gatherer) checkRecords(h *savedHistory) (afterExcluded engine.Rev, err 
 			afterExcluded = max(afterExcluded, r.Rev+1)
 		case r.Rev >= g.db.man.HistoryFrom && g.contradicts(r):
 			return errOtherTimeline
+		case r.Skipped > 0 && !r.IsPlaceholder():
+			g.log.forks = append(g.log.forks, log.Position{Rev: r.Rev, Stamp: r.Stamp})
 		}
 		return nil
 	})
