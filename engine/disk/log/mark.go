@@ -17,8 +17,8 @@ import (
 //
 // MARK says up to which record the log is acknowledged. A writer overwrites it in place after
 // it has appended records, and has synced them if fsync is "always". The mark fits into one
-// sector and is never synced. So after a power failure, an older MARK may be back, and the log
-// may hold more than MARK says. If the machine has not restarted since, MARK is exact.
+// sector, and a commit does not sync it. So after a power failure, an older MARK may be back, and the
+// log may hold more than MARK says. If the machine has not restarted since, MARK is exact.
 //
 //	offset  size  field
 //	0       4     magic: "kvMK"

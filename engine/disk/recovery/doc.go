@@ -3,7 +3,7 @@
 // Other programs should not use this package.
 //
 // A commit appends its record to the log, and then writes the new end of the log to MARK. Only then
-// is it acknowledged. MARK is never synced, so it is exact only if the machine has not restarted
+// is it acknowledged. No commit syncs MARK, so it is exact only if the machine has not restarted
 // since it was written. Otherwise it may be older than the log.
 //
 // A writer recovers the log under the write lock, before its first commit, and again if another
