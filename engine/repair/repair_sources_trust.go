@@ -42,6 +42,9 @@ type assessment struct {
 	sharedUpTo engine.Rev // the last revision that is known to be shared, or 0
 	divergedAt engine.Rev // the first revision that is known to differ, or 0
 
+	// isPlausible means that nothing in the database contradicts the snapshot.
+	isPlausible bool
+
 	// isLossy means that the copy which was saved has lost data. The snapshot still supplies
 	// values, but it cannot be authoritative.
 	isLossy bool
@@ -85,21 +88,20 @@ func (g *gatherer) assess(s *sourceSnapshot) error {
 		return err
 	}
 
-	isPlausible := !s.hasDiverged() && g.fitsLog(s)
-	looksRelated := s.sharesCommit() || isPlausible
+	s.isPlausible = !s.hasDiverged() && g.fitsLog(s)
+	looksRelated := s.sharesCommit() || s.isPlausible
 	if g.isIDGuessed && !looksRelated {
 		return errOtherDatabase
 	}
 	s.isLossy = g.isLossy(s)
-	s.mayBeAuthoritative = g.qualifiesAsAuthoritative(s, isPlausible)
+	s.mayBeAuthoritative = g.qualifiesAsAuthoritative(s)
 
 	// lastOrigin reports no errors, so a canceled context may have cut its search short unnoticed.
 	return g.ctx.Err()
 }
 
-// qualifiesAsAuthoritative reports whether a snapshot may be authoritative. isPlausible means that
-// nothing contradicts it.
-func (g *gatherer) qualifiesAsAuthoritative(s *sourceSnapshot, isPlausible bool) bool {
+// qualifiesAsAuthoritative reports whether a snapshot may be authoritative.
+func (g *gatherer) qualifiesAsAuthoritative(s *sourceSnapshot) bool {
 	switch {
 	case s.rev() < g.db.man.FirstReadable():
 		// The snapshot is older than the retained history, so the tombstones of later deletes may be
@@ -109,7 +111,7 @@ func (g *gatherer) qualifiesAsAuthoritative(s *sourceSnapshot, isPlausible bool)
 		return false
 	case s.isAncestor():
 		return true
-	case isPlausible:
+	case s.isPlausible:
 		return g.db.isFromThisCopy(s) || g.isFromReplica(s)
 	}
 	return false
