@@ -59,6 +59,17 @@ func newLife(t *testing.T, r *rand.Rand) *life {
 	return l
 }
 
+// newRestoredLife returns a life in a restored database, whose next write makes a fork.
+func newRestoredLife(t *testing.T, r *rand.Rand) *life {
+	l := newLife(t, r)
+	l.steps(r.IntN(6))
+	target := filepath.Join(fixture.Dir(t), "restored.kv")
+	_, err := backup.Restore(t.Context(), saveHistory(t, l.db, func() {}).Path, target, optionsOf(l.options))
+	must(t, err)
+	l.open(target)
+	return l
+}
+
 func (l *life) open(path string) {
 	l.options.Author = fmt.Sprint("author", l.r.IntN(100))
 	l.path, l.db = path, l.handle(path)

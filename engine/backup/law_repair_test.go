@@ -29,34 +29,41 @@ import (
 // The exception is a key with a TTL at a revision whose record an earlier repair has lost. The time
 // of that revision is unknown, so it may show a key that had expired.
 func TestLawRepairRestoresHistory(t *testing.T) {
-	search.Rounds(t, 16, func(t *testing.T, r *rand.Rand) {
-		l := newLife(t, r)
-		defer l.close()
-		for range 2 {
-			l.steps(r.IntN(25))
+	search.Rounds(t, 16, func(t *testing.T, r *rand.Rand) { repairRestoresHistory(newLife(t, r)) })
+}
+
+func TestLawRepairRestoresHistoryAfterFork(t *testing.T) {
+	testenv.Slow(t)
+	search.Rounds(t, 6, func(t *testing.T, r *rand.Rand) { repairRestoresHistory(newRestoredLife(t, r)) })
+}
+
+func repairRestoresHistory(l *life) {
+	t, r := l.t, l.r
+	defer l.close()
+	for range 2 {
+		l.steps(r.IntN(25))
+		l.write(l.db)
+		saved, covered := saveHistory(t, l.db, func() {}), l.dataFiles()
+		for range r.IntN(6) {
+			l.clock.Ms++
 			l.write(l.db)
-			saved, covered := saveHistory(t, l.db, func() {}), l.dataFiles()
-			for range r.IntN(6) {
-				l.clock.Ms++
-				l.write(l.db)
-			}
-			must(t, l.db.Close())
-			l.open(l.path)
-			want := withoutMadeUpExpiries(dumpHistory(t, l.db))
-			must(t, l.db.Close())
-			l.damage(covered)
-			plan := l.repair(l.path, repair.Options{From: []string{saved.Path}})
-			l.open(l.path)
-			got := withoutMadeUpExpiries(dumpHistory(t, l.db))
-			if plan.LossN > 0 { // The damage has destroyed the proof, so the database records a doubt.
-				got, want = withoutDoubt(got), withoutDoubt(want)
-			}
-			if got != want {
-				t.Fatalf("the repaired database has another history:\n%s\nplan: %+v", diffLines(got, want), plan)
-			}
-			l.checkUsable()
 		}
-	})
+		must(t, l.db.Close())
+		l.open(l.path)
+		want := withoutMadeUpExpiries(dumpHistory(t, l.db))
+		must(t, l.db.Close())
+		l.damage(covered)
+		plan := l.repair(l.path, repair.Options{From: []string{saved.Path}})
+		l.open(l.path)
+		got := withoutMadeUpExpiries(dumpHistory(t, l.db))
+		if plan.LossN > 0 { // The damage has destroyed the proof, so the database records a doubt.
+			got, want = withoutDoubt(got), withoutDoubt(want)
+		}
+		if got != want {
+			t.Fatalf("the repaired database has another history:\n%s\nplan: %+v", diffLines(got, want), plan)
+		}
+		l.checkUsable()
+	}
 }
 
 // Whatever happens after a backup or a send, its history does not change what the user must accept, or the newest state. It makes no
@@ -64,70 +71,77 @@ func TestLawRepairRestoresHistory(t *testing.T) {
 // sources without their history, which is what release 1.1.0 did.
 func TestLawHistoryDoesNoHarm(t *testing.T) {
 	testenv.Slow(t)
-	search.Rounds(t, 24, func(t *testing.T, r *rand.Rand) {
-		l := newLife(t, r)
-		defer l.close()
-		var plain, withHistory []string
-		for range 1 + r.IntN(2) {
-			l.steps(r.IntN(12))
-			if r.IntN(2) == 0 {
-				l.deleteUnsynced()
-			}
-			source := l.db
-			if r.IntN(3) == 0 {
-				source = l.newReplica()
-			}
-			state, history := fixture.Snapshot(t, source).Path, saveHistory(t, source, func() {}).Path
-			if len(plain) > 0 && r.IntN(2) == 0 {
-				history = state
-			}
-			plain, withHistory = append(plain, state), append(withHistory, history)
-		}
-		l.steps(r.IntN(8))
-		truth, stored := statesOf(t, l.db), valuesIn(t, l.path)
-		must(t, l.db.Close())
-		l.write(l.peer) // A database does not exist before its first write.
-		must(t, l.peer.Close())
-		syncedTruth := l.stateAfterSync(l.path)
-		l.damage(l.dataFiles())
-		yardstick := l.copyOf(l.path)
+	search.Rounds(t, 24, func(t *testing.T, r *rand.Rand) { historyDoesNoHarm(newLife(t, r)) })
+}
 
-		options := [2]repair.Options{{From: plain}, {From: withHistory}}
+func TestLawHistoryDoesNoHarmAfterFork(t *testing.T) {
+	testenv.Slow(t)
+	search.Rounds(t, 6, func(t *testing.T, r *rand.Rand) { historyDoesNoHarm(newRestoredLife(t, r)) })
+}
+
+func historyDoesNoHarm(l *life) {
+	t, r := l.t, l.r
+	defer l.close()
+	var plain, withHistory []string
+	for range 1 + r.IntN(2) {
+		l.steps(r.IntN(12))
 		if r.IntN(2) == 0 {
-			options = [2]repair.Options{{AnyOf: plain}, {AnyOf: withHistory}}
+			l.deleteUnsynced()
 		}
-		wantPlan, plan := l.repair(yardstick, options[0]), l.repair(l.path, options[1])
-		if plan.LossN != wantPlan.LossN {
-			t.Fatalf("LossN = %d, want %d as without history", plan.LossN, wantPlan.LossN)
+		source := l.db
+		if r.IntN(3) == 0 {
+			source = l.newReplica()
 		}
-		maps.Copy(stored, valuesIn(t, yardstick))
-		for value := range valuesIn(t, l.path) {
-			if !stored[value] {
-				t.Fatalf("the value %s is back in the files", value)
-			}
+		state, history := fixture.Snapshot(t, source).Path, saveHistory(t, source, func() {}).Path
+		if len(plain) > 0 && r.IntN(2) == 0 {
+			history = state
 		}
-		if got := l.stateAfterSync(l.path); got != syncedTruth && l.stateAfterSync(yardstick) == syncedTruth {
-			t.Fatalf("the next sync is worse than without history:\n%s", diffLines(got, syncedTruth))
+		plain, withHistory = append(plain, state), append(withHistory, history)
+	}
+	l.steps(r.IntN(8))
+	truth, stored := statesOf(t, l.db), valuesIn(t, l.path)
+	must(t, l.db.Close())
+	l.write(l.peer) // A database does not exist before its first write.
+	must(t, l.peer.Close())
+	syncedTruth := l.stateAfterSync(l.path)
+	l.damage(l.dataFiles())
+	yardstick := l.copyOf(l.path)
+
+	options := [2]repair.Options{{From: plain}, {From: withHistory}}
+	if r.IntN(2) == 0 {
+		options = [2]repair.Options{{AnyOf: plain}, {AnyOf: withHistory}}
+	}
+	wantPlan, plan := l.repair(yardstick, options[0]), l.repair(l.path, options[1])
+	if plan.LossN != wantPlan.LossN {
+		t.Fatalf("LossN = %d, want %d as without history", plan.LossN, wantPlan.LossN)
+	}
+	maps.Copy(stored, valuesIn(t, yardstick))
+	for value := range valuesIn(t, l.path) {
+		if !stored[value] {
+			t.Fatalf("the value %s is back in the files", value)
 		}
-		l.open(l.path)
-		got, want := statesOf(t, l.db), statesOf(t, l.handle(yardstick))
-		for rev, state := range want {
-			mustAgree := state == truth[rev] || rev == plan.Rev
-			if mustAgree && got[rev] != state && got[rev] != truth[rev] {
-				t.Fatalf("revision %d is worse than without history:\n%s", rev, diffLines(got[rev], state))
-			}
+	}
+	if got := l.stateAfterSync(l.path); got != syncedTruth && l.stateAfterSync(yardstick) == syncedTruth {
+		t.Fatalf("the next sync is worse than without history:\n%s", diffLines(got, syncedTruth))
+	}
+	l.open(l.path)
+	got, want := statesOf(t, l.db), statesOf(t, l.handle(yardstick))
+	for rev, state := range want {
+		mustAgree := state == truth[rev] || rev == plan.Rev
+		if mustAgree && got[rev] != state && got[rev] != truth[rev] {
+			t.Fatalf("revision %d is worse than without history:\n%s", rev, diffLines(got[rev], state))
 		}
-		gaps, err := l.db.Gaps(t.Context())
-		must(t, err)
-		for rev, state := range got {
-			isAdmitted := slices.ContainsFunc(gaps, func(g engine.Gap) bool { return g.Has(rev) })
-			if state != truth[rev] && state != want[rev] && !isAdmitted {
-				t.Fatalf("revision %d is wrong, but in no gap:\n%s", rev, diffLines(state, truth[rev]))
-			}
+	}
+	gaps, err := l.db.Gaps(t.Context())
+	must(t, err)
+	for rev, state := range got {
+		isAdmitted := slices.ContainsFunc(gaps, func(g engine.Gap) bool { return g.Has(rev) })
+		if state != truth[rev] && state != want[rev] && !isAdmitted {
+			t.Fatalf("revision %d is wrong, but in no gap:\n%s", rev, diffLines(state, truth[rev]))
 		}
-		l.write(l.db)
-		saveHistory(t, l.db, func() {})
-	})
+	}
+	l.write(l.db)
+	saveHistory(t, l.db, func() {})
 }
 
 // deleteUnsynced deletes a key that the peer has. The peer may then write the key again, and the history may be trimmed.

@@ -267,11 +267,25 @@ func (r *repairRun) run(t *testing.T) error {
 	if err := errors.Join(r.truth(), r.past(), r.notWorse(), r.notLess(), r.noFalseAlarm(), r.count(t)); err != nil {
 		return err
 	}
-	rev, err := fixture.UpdateAll(r.db, map[string]*fixture.Cell{"other\x00x": {}})
-	if err != nil || rev != r.plan.Rev+1 {
-		return fmt.Errorf("a write after the repair = revision %d, %v, want %d", rev, err, r.plan.Rev+1)
+	if err := r.nextWrite(); err != nil {
+		return err
 	}
 	return testhook.InternalsOf(r.db).Maintain(ctx, 3)
+}
+
+// nextWrite writes to the repaired database. The write must not get a revision that was used before
+// the damage. It may skip revisions only if MARK or MANIFEST is damaged, because they rule out later
+// commits.
+func (r *repairRun) nextWrite() error {
+	rev, err := fixture.UpdateAll(r.db, map[string]*fixture.Cell{"other\x00x": {}})
+	if err != nil || rev <= r.c.Model.Rev() {
+		return fmt.Errorf("a write after the repair = revision %d, %v, want one after %d", rev, err, r.c.Model.Rev())
+	}
+	maySkip := slices.ContainsFunc(r.harms, func(h harm) bool { return h.name == log.MarkFile || h.name == manifest.File })
+	if hasSkipped := rev > r.plan.Rev+engine.MinFork; rev != r.plan.Rev+1 && !(maySkip && hasSkipped) {
+		return fmt.Errorf("a write after the repair = revision %d, want %d", rev, r.plan.Rev+1)
+	}
+	return nil
 }
 
 // same compares a directory with the damaged database. Only locks/ may be new, and in MARK the boot
@@ -469,13 +483,11 @@ func TestLawRepair(t *testing.T) {
 		try(t, c, lost...)
 	}
 	for _, c := range []*fixture.Sample{c, forgetful} {
-		from := saved[c][len(saved[c])-4:] // the newest state, and three of another copy
-		if c == forgetful {
-			from = saved[c][4:8]
-		}
+		from := saved[c][4:11] // the newest state, and three each of two other copies
 		segment := harm{name: log.Dir + "/" + lastSegmentOf(c), what: "gone"}
 		tryFrom(t, c, from[:1], false, segment)
-		tryFrom(t, c, from[1:], false, segment, harm{name: firstTableOf(c), what: "gone"})
+		tryFrom(t, c, from[1:4], false, segment, harm{name: firstTableOf(c), what: "gone"})
+		tryFrom(t, c, from[4:], false, segment, harm{name: firstTableOf(c), what: "gone"})
 		tryFrom(t, c, from, true, segment, harm{name: firstTableOf(c), what: "gone"})
 		var all []harm // only MARK is left
 		for _, name := range c.Img.Files() {
@@ -487,6 +499,8 @@ func TestLawRepair(t *testing.T) {
 	}
 	for _, name := range forgetful.Img.Files() {
 		if strings.HasSuffix(name, table.Suffix) {
+			// The backup of a restored copy has the highest revision, but the database's own is newer.
+			tryFrom(t, forgetful, []*oldBackup{saved[c][4], saved[c][10]}, true, harm{name: name, what: "gone"})
 			try(t, forgetful, harm{name, "block", len(forgetful.Img[name]) / 2})
 		}
 	}

@@ -46,7 +46,8 @@ func firstRev(c *fixture.Sample) engine.Rev {
 	return man.FirstReadable()
 }
 
-// saveBackups makes snapshots of several states of the case, and one of a copy with other writes.
+// saveBackups makes snapshots of five states of the case. Then it makes three of a copy with other writes
+// that has moved, so that it uses the same revisions, and three of one that has skipped them.
 func saveBackups(t *testing.T, c *fixture.Sample) (all []*oldBackup) {
 	t.Helper()
 	dir := filepath.Join(fixture.Dir(t), "db")
@@ -64,14 +65,18 @@ func saveBackups(t *testing.T, c *fixture.Sample) (all []*oldBackup) {
 	for i := range engine.Rev(5) {
 		save(max(1, first+(last-first)*i/4), false)
 	}
-	if _, err := backup.Restore(t.Context(), all[len(all)-2].path, dir+"2", backup.Options{Now: c.Clock.Now}); err != nil {
-		t.Fatal(err)
-	}
-	db = localtest.Open(t, dir+"2", localtest.WithSizes(local.Options{MustExist: true, Now: c.Clock.Now}, fixture.SmallSizes))
-	defer db.Close()
-	for i := range 3 {
-		rev := fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey(fmt.Sprint("other", i)): {Value: "other"}, fixture.UserKey(fmt.Sprintf("k%03d", i)): nil})
-		save(rev, true)
+	restored := all[len(all)-2].path
+	for _, isMove := range []bool{true, false} {
+		target := fmt.Sprint(dir, "-", isMove)
+		if _, err := backup.Restore(t.Context(), restored, target, backup.Options{Now: c.Clock.Now, IsMove: isMove}); err != nil {
+			t.Fatal(err)
+		}
+		db = localtest.Open(t, target, localtest.WithSizes(local.Options{MustExist: true, Now: c.Clock.Now}, fixture.SmallSizes))
+		defer db.Close()
+		for i := range 3 {
+			rev := fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey(fmt.Sprint("other", i)): {Value: "other"}, fixture.UserKey(fmt.Sprintf("k%03d", i)): nil})
+			save(rev, true)
+		}
 	}
 	return all
 }
