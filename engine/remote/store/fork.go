@@ -43,9 +43,15 @@ func (s *Store) readLog(ctx context.Context, from, to engine.Rev, changes bool) 
 }
 
 // Forks implements history.ForkLister.
-func (t *tx) Forks(after, upTo engine.Rev) (forks []engine.Commit, err error) {
+func (t *tx) Forks(after, upTo engine.Rev) ([]engine.Commit, error) {
+	return t.store.forks(t.ctx, after, upTo)
+}
+
+// forks returns the forks that have or skip a revision in (after, upTo], oldest first. A fork spans
+// at least engine.MinFork revisions, so it is enough to read the log at that distance.
+func (s *Store) forks(ctx context.Context, after, upTo engine.Rev) (forks []engine.Commit, err error) {
 	for after < upTo {
-		records, err := t.store.readLog(t.ctx, after+1, upTo, withoutChanges)
+		records, err := s.readLog(ctx, after+1, upTo, withoutChanges)
 		if err != nil || len(records) == 0 {
 			return forks, err
 		}
@@ -54,6 +60,9 @@ func (t *tx) Forks(after, upTo engine.Rev) (forks []engine.Commit, err error) {
 				forks = append(forks, r.Commit)
 			}
 			after = r.Rev
+		}
+		if after < upTo {
+			after = min(after+engine.MinFork, upTo) - 1
 		}
 	}
 	return forks, nil

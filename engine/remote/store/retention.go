@@ -242,17 +242,53 @@ func (s *Store) trim(ctx context.Context, c cutoff) error {
 	if err != nil || head.Newest == emptyRev {
 		return err
 	}
-	lastOld, err := s.lastOldRevision(ctx, head, c.statesBefore, c.sparesRestored)
+	if c.sparesRestored {
+		pause, err := s.longestPause(ctx, head, c.statesBefore)
+		if err != nil {
+			return err
+		}
+		c.statesBefore, c.keysEndedBy = c.statesBefore.Add(-pause), c.keysEndedBy.Add(-pause)
+	}
+
+	lastOld, err := s.lastOldRevision(ctx, head, c.statesBefore)
 	if err != nil {
 		return err
 	}
 	return s.trimTo(ctx, head, max(lastOld, head.First), c)
 }
 
+// longestPause returns the longest time that the history has spent in a backup, among the restores
+// after limit. That is the time between a fork and the commit before it.
+func (s *Store) longestPause(ctx context.Context, head Head, limit time.Time) (time.Duration, error) {
+	if head.Newest < head.First+engine.MinFork {
+		return 0, nil
+	}
+	forks, err := s.forks(ctx, head.First, head.Newest)
+	if err != nil {
+		return 0, err
+	}
+
+	var longest time.Duration
+	for _, fork := range forks {
+		if !fork.Stamp.Time().After(limit) {
+			continue
+		}
+		saved, err := s.readLog(ctx, fork.Previous(), fork.Previous(), withoutChanges)
+		if err != nil {
+			return 0, err
+		}
+		// Another trim may have removed that commit since the head was read.
+		if len(saved) > 0 {
+			longest = max(longest, fork.Stamp.Time().Sub(saved[0].Stamp.Time()))
+		}
+	}
+	return longest, nil
+}
+
 // lastOldRevision reads the log until a commit is dated after limit, and returns the last dated
 // revision before that commit, or 0. It skips dates in the future and dates that are out of order,
 // so that a wrong clock makes no other commit count as old.
-func (s *Store) lastOldRevision(ctx context.Context, head Head, limit time.Time, sparesRestored bool) (engine.Rev, error) {
+func (s *Store) lastOldRevision(ctx context.Context, head Head, limit time.Time) (engine.Rev, error) {
 	var lastOld engine.Commit
 	now := s.options.Now()
 	for next := head.First; next <= head.Newest; {
@@ -265,15 +301,10 @@ func (s *Store) lastOldRevision(ctx context.Context, head Head, limit time.Time,
 			if !r.Stamp.Plausible(lastOld.Stamp, now) {
 				continue
 			}
-			if !r.Stamp.Time().After(limit) {
-				lastOld = r.Commit
-				continue
+			if r.Stamp.Time().After(limit) {
+				return lastOld.Rev, nil
 			}
-			if sparesRestored && r.Skipped > 0 && lastOld.Rev > 0 {
-				pause := r.Stamp.Time().Sub(lastOld.Stamp.Time())
-				return s.lastOldRevision(ctx, head, limit.Add(-pause), false)
-			}
-			return lastOld.Rev, nil
+			lastOld = r.Commit
 		}
 		next = records[len(records)-1].Rev + 1
 	}
