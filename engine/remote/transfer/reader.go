@@ -11,7 +11,6 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/disk/log"
 	"kvsh/engine/disk/table"
-	"kvsh/engine/disk/view"
 	"kvsh/engine/history"
 	"kvsh/engine/internal/unpack"
 	"kvsh/engine/progress"
@@ -138,7 +137,11 @@ func (r *Reader) Log(ctx context.Context, put func(engine.Commit, iter.Seq[Chang
 
 	return unpack.EachRecord(ctx, r.snapshot, func(record *log.Record, _ []byte) error {
 		progress.Add(step, 1)
-		err := put(view.CommitOf(record, ""), cursor.changesOf(record))
+		commit := engine.Commit{
+			Rev: record.Rev, Skipped: record.Skipped, Stamp: record.Stamp,
+			Author: string(record.Author), Message: string(record.Message),
+		}
+		err := put(commit, cursor.changesOf(record))
 		return cmp.Or(cursor.Err(), err)
 	})
 }
