@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,10 @@ const patientVariable = "KVSH_TEST_PATIENT"
 func TestMain(m *testing.M) {
 	if os.Getenv(patientVariable) != "" {
 		changes.ServerPatience = time.Hour
+	}
+	// A send in this process starts the test binary as the receiver, because its name begins with kvsh.
+	if isReceiver := len(os.Args) > 1 && os.Args[1] == "-d"; isReceiver {
+		os.Exit(cmd.Main(os.Args[1:]))
 	}
 	testscript.Main(m, map[string]func(){
 		"kvsh":        func() { os.Exit(cmd.Main(os.Args[1:])) },
@@ -49,8 +54,22 @@ func TestScripts(t *testing.T) {
 					e.Setenv("KVSH_AUTHOR", "jo")
 					return nil
 				},
+				Cmds:                map[string]func(*testscript.TestScript, bool, []string){"saverev": saveRev},
 				RequireExplicitExec: true,
 			})
 		})
 	}
+}
+
+// saveRev is the script command "saverev NAME OFFSET". It sets a variable to the revision that the
+// last command has printed, plus the offset. After a restore, revisions depend on the time.
+func saveRev(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: saverev NAME OFFSET")
+	}
+	rev, err := strconv.Atoi(strings.TrimSpace(ts.ReadFile("stdout")))
+	ts.Check(err)
+	offset, err := strconv.Atoi(args[1])
+	ts.Check(err)
+	ts.Setenv(args[0], strconv.Itoa(rev+offset))
 }

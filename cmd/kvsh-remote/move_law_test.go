@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -77,7 +78,7 @@ func (l *life) live() {
 	switch l.r.IntN(5) {
 	case 0:
 		mustRunKvsh(l.t, "compact --keep 0s\n", "-y", l.db)
-		l.base, _ = l.bounds(l.db)
+		l.base = l.revisions(l.db)[0]
 		l.live()
 	case 1, 2:
 		if said := mustRunKvsh(l.t, "", l.db, "sync", "--once", "--create", l.peer); strings.Contains(said, "conflict") {
@@ -88,8 +89,8 @@ func (l *life) live() {
 	await(l.t, "keys to expire", func() bool { return mustRunKvsh(l.t, "", "-q", l.db, "count", "brief*") == "0\n" })
 }
 
-// bounds returns the oldest and the newest revision of a database.
-func (l *life) bounds(path string) (first, newest engine.Rev) {
+// revisions returns the revisions in the history of a database, oldest first.
+func (l *life) revisions(path string) (revs []engine.Rev) {
 	var db history.Store
 	var err error
 	if dbpath.IsURL(path) {
@@ -97,17 +98,22 @@ func (l *life) bounds(path string) (first, newest engine.Rev) {
 	} else {
 		db, err = local.Open(path, local.Options{ReadOnly: true})
 	}
-	if err == nil {
-		defer db.Close()
-		first, _, err = db.Beginning(l.t.Context())
+	must(l.t, err)
+	defer db.Close()
+	first, _, err := db.Beginning(l.t.Context())
+	must(l.t, err)
+	rev, err := engine.NewestRev(l.t.Context(), db)
+	must(l.t, err)
+
+	for rev > first {
+		revs = append(revs, rev)
+		commit, err := db.Commit(l.t.Context(), rev)
+		must(l.t, err)
+		rev = commit.Previous()
 	}
-	if err == nil {
-		newest, err = engine.NewestRev(l.t.Context(), db)
-	}
-	if err != nil {
-		l.t.Fatal(err)
-	}
-	return first, newest
+	revs = append(revs, first)
+	slices.Reverse(revs)
+	return revs
 }
 
 func (l *life) moveTo(target string) {
@@ -121,23 +127,33 @@ func (l *life) moveTo(target string) {
 	if strings.HasSuffix(target, ".kv") {
 		mustRunKvsh(t, "", target, "check", "--deep")
 	}
-	first, newest := l.bounds(l.db)
-	if gotFirst, gotNewest := l.bounds(target); gotFirst != first || gotNewest != newest {
-		t.Fatalf("the revisions are %d to %d, want %d to %d", gotFirst, gotNewest, first, newest)
+
+	got, want := l.revisions(target), l.revisions(l.db)
+	if dbpath.IsSnapshot(l.db) && dbpath.IsURL(target) {
+		// A restore from a snapshot skips revisions. A server does so at once, and a directory at its first write.
+		fork, newest := got[len(got)-1], want[len(want)-1]
+		if fork < newest+engine.MinFork {
+			t.Fatalf("the restore of revision %d continues at %d, want a fork", newest, fork)
+		}
+		got = got[:len(got)-1]
 	}
-	l.compare(target, first, newest)
+	if !slices.Equal(got, want) {
+		t.Fatalf("the revisions are %d, want %d", got, want)
+	}
+	l.compare(target, want)
 	l.db = target
 }
 
 // compare asks the database and its copy the same questions.
-func (l *life) compare(target string, first, newest engine.Rev) {
+func (l *life) compare(target string, revs []engine.Rev) {
 	versions, states, undos := "history --json pin\n", "hash\n", "undo --dry-run\n"
 	for k := range lifeKeys {
 		versions += fmt.Sprintf("history --json k%d\n", k)
 	}
-	for rev := first; rev <= newest; rev += 1 + engine.Rev(l.r.IntN(10)) {
-		states += fmt.Sprintf("list -v --at %d; list -v --cf other --at %[1]d; diff %[1]d %d\n", rev, min(rev+3, newest))
-		if l.r.IntN(4) == 0 || rev == first {
+	for i := 0; i < len(revs); i += 1 + l.r.IntN(10) {
+		rev, later := revs[i], revs[min(i+3, len(revs)-1)]
+		states += fmt.Sprintf("list -v --at %d; list -v --cf other --at %[1]d; diff %[1]d %d\n", rev, later)
+		if l.r.IntN(4) == 0 || i == 0 {
 			undos += fmt.Sprintf("undo --dry-run --to %d; undo --dry-run --to %[1]d --author author0\n", rev)
 		}
 	}
