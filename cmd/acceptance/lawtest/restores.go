@@ -176,11 +176,10 @@ func (l *life) loseAndRestore() {
 	l.db = next
 }
 
-// numbersAndTimes matches the fields in which the database and its twin may differ.
-var numbersAndTimes = regexp.MustCompile(`"(rev|time|message)":("[^"]*"|\d+),?`)
-
 // compare checks the laws, and then tries the other ways to copy the database on a side branch.
 func (l *life) compare() {
+	// The database and its twin may differ in these fields.
+	numbersAndTimes := regexp.MustCompile(`"(rev|time|message)":("[^"]*"|\d+),?`)
 	some := l.commits[l.r.IntN(len(l.commits))]
 	for _, line := range []string{"hash", "hash --at %d", "diff %d --json", "log %d.. --json", "history k0 --json"} {
 		answer := func(db string, rev int) string {
