@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -273,6 +274,7 @@ func TestSnapshotWithHistory(t *testing.T) {
 func TestWrongPage(t *testing.T) {
 	_, dir := fresh(t)
 	databases := []map[string][]byte{filesOf(t, "../../engine/local/testdata/golden-v1"), filesOf(t, dir)}
+	databases = append(databases, filesOf(t, "../../engine/local/testdata/golden-forks"))
 	databases[0][historyFile] = filesOf(t, historyDir)[historyFile]
 	for section, rows := range readPage(t).layouts {
 		for i := range rows {
@@ -281,7 +283,8 @@ func TestWrongPage(t *testing.T) {
 			}
 			p := readPage(t)
 			p.layouts[section][i].size += "0"
-			if readAll(p, databases[0]) == nil && readAll(p, databases[1]) == nil {
+			isRefused := func(files map[string][]byte) bool { return readAll(p, files) != nil }
+			if !slices.ContainsFunc(databases, isRefused) {
 				t.Errorf("%s: %s of %s bytes is not noticed", section, rows[i].name, p.layouts[section][i].size)
 			}
 		}
