@@ -79,7 +79,7 @@ var besideMutants = []mutant{
 	},
 	{
 		name: "beside: log resumes below the last revision", promise: "nothing is done twice", file: "cmd/internal/show/changes/commits.go",
-		old: "true, t.Rev-1", new: "true, t.Rev",
+		old: "true, t.Previous()", new: "true, t.Rev",
 		tests: "^TestLongReadOutlastsAnErasure$",
 	},
 	{
