@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvsh/engine/disk/table"
 	"kvsh/scripts/testenv"
 )
 
@@ -60,14 +61,15 @@ mount -o loop copy.img a
 	}
 }
 
-// spoil is a shell function that makes the last page of a file unreadable, and nothing else. It
-// moves the page to the spare block, and cuts that block off the image, so that the loop device
-// returns an error for it. Cutting the image where ext4 has put the page would take other pages
-// with it, because the blocks of a file are in no fixed order.
+// spoil is a shell function that makes one page of a file unreadable, and nothing else: the page
+// with a given offset, or else the last one. It moves the page to the spare block, and cuts that
+// block off the image, so that the loop device returns an error for it. Cutting the image where ext4
+// has put the page would take other pages with it, because the blocks of a file are in no fixed order.
 const spoil = `
 spoil() {
 	file=${1#a}
-	page=$((($(wc -c < "$1") - 1) / 4096))
+	offset=${2:-$(($(wc -c < "$1") - 1))}
+	page=$((offset / 4096))
 	umount a
 	block=$(debugfs -R "bmap $file $page" disk.img 2> /dev/null)
 	dd if=disk.img of=disk.img bs=4096 skip=$block seek=$spare count=1 conv=notrunc status=none
@@ -91,7 +93,8 @@ func TestBadSectorInTable(t *testing.T) {
 for i in $(seq 50); do echo "set k:$i $(head -c 3000 /dev/urandom | base64 -w 0)"; done | "$KVSH" -q a/t.kv
 "$KVSH" a/t.kv compact > /dev/null 2>&1
 "$KVSH" a/t.kv hash > before
-spoil a/t.kv/tables/*.kvt
+footer=$(grep -aboF '`+table.FootMagic+`' a/t.kv/tables/*.kvt | head -n 1 | cut -d : -f 1)
+spoil a/t.kv/tables/*.kvt $footer
 says a/t.kv get k:50
 says a/t.kv check
 says a/t.kv repair --apply
@@ -101,6 +104,22 @@ says a/t.kv check
 	const damaged = "4 input/output error\n"
 	if want := damaged + damaged + "0 \n0 \n"; out != want {
 		t.Errorf("get, check, repair and check say\n%s\nwant\n%s", out, want)
+	}
+}
+
+// Ensure that check reports a bad sector in the parity of a table, which no read needs.
+func TestBadSectorInParity(t *testing.T) {
+	need(t, "debugfs")
+	out := onDisk(t, spoil+`
+for i in $(seq 50); do echo "set k:$i $(head -c 3000 /dev/urandom | base64 -w 0)"; done | "$KVSH" -q a/t.kv
+"$KVSH" a/t.kv compact > /dev/null 2>&1
+"$KVSH" a/t.kv hash > before
+spoil a/t.kv/tables/*.kvt
+"$KVSH" a/t.kv hash | cmp - before
+"$KVSH" a/t.kv check 2>&1
+`)
+	if !strings.Contains(out, "its parity is damaged") {
+		t.Errorf("check says %q, want it to name the parity", out)
 	}
 }
 
