@@ -139,7 +139,9 @@ func (f *forkTest) checkMove() {
 }
 
 // timeAfterBackup returns an argument for --at.
-func (f *forkTest) timeAfterBackup(d time.Duration) string { return f.savedAt.Add(d).Format(time.RFC3339) }
+func (f *forkTest) timeAfterBackup(d time.Duration) string {
+	return f.savedAt.Add(d).Format(time.RFC3339)
+}
 
 func (f *forkTest) checkReads() {
 	url, fork := f.restoreAndWrite("reads")
