@@ -26,7 +26,8 @@ func TestMain(m *testing.M) {
 		changes.ServerPatience = time.Hour
 	}
 	// A send in this process starts the test binary as the receiver, because its name begins with kvsh.
-	if isReceiver := len(os.Args) > 1 && os.Args[1] == "-d"; isReceiver {
+	isReceiver := strings.HasSuffix(os.Args[0], ".test") && len(os.Args) > 1 && os.Args[1] == "-d"
+	if isReceiver {
 		os.Exit(cmd.Main(os.Args[1:]))
 	}
 	testscript.Main(m, map[string]func(){
