@@ -163,7 +163,7 @@ func verifyAndList(
 		defer end()
 		err := secrets.verify(ctx, b, keys)
 		if err == nil && b.HasDamagedParity(ctx) {
-			s.Warn(b.Path + ": the data is intact, but its parity is damaged; save a new snapshot")
+			s.Warn(damagedParityText(b.Path, true))
 		}
 		// Locked says why only the file's checksum could be compared.
 		if err == nil && b.Locked != nil {

@@ -168,14 +168,9 @@ func (c *checker) verifyTable(ctx context.Context, t *table.Table) {
 }
 
 func (c *checker) addDamagedParity(file string) {
-	remedy := "compact writes it again"
-	if c.Snapshot {
-		remedy = "save a new snapshot"
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.DamagedParity = append(c.DamagedParity, file)
-	c.addRemark("%s: the data is intact, but its parity is damaged; %s", file, remedy)
 }
 
 // tableFault describes an error that Table.Verify found. part is the damaged part, or nil.
