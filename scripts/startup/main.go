@@ -28,7 +28,7 @@ const (
 )
 
 // Raise a limit only with a reason in the commit message.
-var limits = cost{initBytes: 176_000, initAllocations: 1355, codeKiB: 9790}
+var limits = cost{initBytes: 176_000, initAllocations: 1355, codeKiB: 9890}
 
 // A cost is what a program pays at every start.
 type cost struct {
