@@ -23,10 +23,9 @@ type Mended struct {
 	first engine.Rev // the name of the segment
 }
 
-// Mend rebuilds a segment that has one bad sector, or that lacks up to a sector at its end. It
-// returns nil if the covered segments are undamaged, if the parity cannot rebuild them, or if MARK
-// has no intact parity. Its only error is that of ctx. boot identifies the current boot of the
-// machine.
+// Mend rebuilds a segment that has one bad sector. It returns nil if the covered segments are
+// undamaged or cut off, if the parity cannot rebuild them, or if MARK has no intact parity. Its only
+// error is that of ctx. boot identifies the current boot of the machine.
 //
 // Mend writes nothing and takes no lock. To read the database as if it were intact, add the result
 // to a vfs.Patched.
@@ -47,8 +46,8 @@ func Mend(ctx context.Context, dir *vfs.Dir, boot vfs.BootID) (*Mended, error) {
 		return nil, nil
 	}
 
-	mended, missing := m.subtractSegments(bad.At.Segment)
-	if mended == nil || missing < 0 || missing > sectorSize {
+	mended := m.subtractSegments(bad.At.Segment)
+	if mended == nil {
 		return nil, nil
 	}
 
@@ -57,16 +56,6 @@ func Mend(ctx context.Context, dir *vfs.Dir, boot vfs.BootID) (*Mended, error) {
 	size := int64(len(mended.Content))
 	if rec, _ := recordAt(mended.Content[min(bad.At.Offset, size):]); rec != nil && !bad.Unreadable {
 		return nil, nil
-	}
-
-	if missing > 0 {
-		mended.Offset = size
-		mended.Content = append(mended.Content, make([]byte, missing)...)
-		m.flip(mended, size+missing)
-		if m.verify(mended) != nil {
-			return nil, nil
-		}
-		return mended, nil
 	}
 
 	covered := m.coveredSize(mended.first, size)
@@ -141,14 +130,14 @@ func (m *mender) verify(mended *Mended) error {
 }
 
 // subtractSegments takes the covered segments out of m.parity, with zeros for unreadable sectors.
-// It returns the segment damaged as it is now, or nil after an error, and the number of covered
-// bytes that the files lack.
-func (m *mender) subtractSegments(damaged engine.Rev) (segment *Mended, missing int64) {
-	missing = m.parity.covered()
+// It returns the segment damaged as it is now. It returns nil after an error, or if the segments do
+// not have the size that the parity covers.
+func (m *mender) subtractSegments(damaged engine.Rev) (segment *Mended) {
+	missing := m.parity.covered()
 	for _, s := range m.segments {
 		content, err := ReadSegmentFrom(vfs.Zeroing{FS: m.dir}, s.File(), 0)
 		if err != nil {
-			return nil, 0
+			return nil
 		}
 		covered := m.coveredSize(s.First, int64(len(content)))
 		m.parity.xor(0, content[:covered])
@@ -157,7 +146,10 @@ func (m *mender) subtractSegments(damaged engine.Rev) (segment *Mended, missing 
 			segment = &Mended{File: s.File(), Content: content, first: s.First}
 		}
 	}
-	return segment, missing
+	if missing != 0 {
+		return nil
+	}
+	return segment
 }
 
 // coveredSize returns how many bytes of a segment of some size the parity covers.

@@ -93,7 +93,7 @@ func withBadSector(content []byte, offset int, filler byte) []byte {
 
 var firstSegment = Dir + "/" + SegmentName(1)
 
-// Any one sector of any segment is rebuilt, and so is an end of up to a sector's length.
+// Any one sector of any segment is rebuilt.
 func TestMend(t *testing.T) {
 	l := newParityLog(t, 10, 5000, 300, 30_000, 100, 4000, 4000, 4000, 1, 700)
 	if mended := l.mend(testBoot); mended != nil {
@@ -107,10 +107,6 @@ func TestMend(t *testing.T) {
 		var damaged [][]byte
 		for offset := 0; offset < len(good); offset += sectorSize {
 			damaged = append(damaged, withBadSector(good, offset, 0), withBadSector(good, offset, 0x55))
-		}
-		lastRecord := int(FrameSize(recordMinSize + 9 + 4000))
-		for _, cut := range []int{1, 500, lastRecord, sectorSize} {
-			damaged = append(damaged, good[:max(len(good)-cut, 0)])
 		}
 
 		for i, bad := range damaged {
@@ -167,7 +163,7 @@ func TestMendRefuses(t *testing.T) {
 			damage(l, 0)
 			damage(l, sectorSize)
 		},
-		"more than a sector is cut off": func(l *parityLog) { l.put(firstSegment, l.get(firstSegment)[:1000]) },
+		"the end is cut off": func(l *parityLog) { l.put(firstSegment, l.get(firstSegment)[:5000]) },
 		"MARK is torn": func(l *parityLog) {
 			older := l.get(MarkFile)
 			l.commit(4100, 'a')
