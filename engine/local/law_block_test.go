@@ -173,7 +173,8 @@ func hasNamed(r *repair.Report, file string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(r.Remarks, func(s string) bool { return strings.HasPrefix(s, file+":") })
+	return slices.Contains(r.DamagedParity, file) ||
+		slices.ContainsFunc(r.Remarks, func(s string) bool { return strings.HasPrefix(s, file+":") })
 }
 
 // judgeDamage reads a damaged image. The result must be right, or an error with the file and the reason.
