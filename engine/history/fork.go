@@ -17,7 +17,7 @@ type ForkLister interface {
 func ForkCommit(previous, rev engine.Rev, stamp engine.Stamp) engine.Commit {
 	return engine.Commit{
 		Rev: rev, Skipped: rev - previous - 1, Stamp: stamp,
-		Author: "kvsh restore", Message: fmt.Sprintf("continues from revision %d", previous),
+		Author: engine.ForkAuthor, Message: fmt.Sprintf("continues from revision %d", previous),
 	}
 }
 

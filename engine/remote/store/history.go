@@ -31,11 +31,9 @@ func (s *Store) ViewAt(ctx context.Context, at engine.Rev, fn func(engine.Tx) er
 		if err != nil {
 			return err
 		}
-		if err := record.CheckState(at); err != nil {
+		state, err := record.StateOf(at)
+		if err != nil {
 			return err
-		}
-		if record.Skips(at) {
-			at = record.Previous()
 		}
 
 		// Keys expire as of the commit. But a trim may have removed any key that expired up to
@@ -44,7 +42,7 @@ func (s *Store) ViewAt(ctx context.Context, at engine.Rev, fn func(engine.Tx) er
 		if t.now.Before(head.Trimmed) {
 			t.now = head.Trimmed
 		}
-		t.moveSnapshot(at)
+		t.moveSnapshot(state)
 		return fn(t)
 	})
 }
