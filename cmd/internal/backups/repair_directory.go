@@ -60,6 +60,8 @@ type directoryScan struct {
 	options *repair.Options
 	added   []Backup // the readable snapshots that the repair has been given
 	notices Notices
+
+	hasMended bool // parity has rebuilt one of the snapshots
 }
 
 // addIfNeeded gives b to the repair, unless it is not worth unpacking or decrypting.
@@ -93,10 +95,11 @@ func (s *directoryScan) add(ctx context.Context, b Backup) error {
 		return s.skipOrFail(b, err)
 	}
 
-	// An unencrypted file is tried even if its metadata cannot be read. Only the newest one is
-	// mended, because that means reading all of it.
+	// An unencrypted file is tried even if its metadata cannot be read. Mending means reading all
+	// of it, so that ends with the first file that is whole.
 	source := fileSource(b, s.keys)
-	if isNewest := len(s.added) == 0; isNewest && source.Mend(ctx) {
+	if !s.hasMended && !slices.ContainsFunc(s.added, s.isIntact) && source.Mend(ctx) {
+		s.hasMended = true
 		s.notices.warnf("%s", MendedText(b.Path))
 	}
 	file, err := s.sources.FileOf(ctx, source)
