@@ -232,16 +232,36 @@ func staleReads(tx, before engine.Tx, reads []dbconn.QueuedKey) (stale []dbconn.
 func markingIncrements(tx, before, after engine.Tx, each changeWalk) changeWalk {
 	return func(visit func(string, history.Difference) error) error {
 		return each(func(family string, d history.Difference) error {
-			if err := visit(family, d); err != nil || d.New == nil {
-				return err
+			if d.New != nil {
+				if err := copyIncrementMark(tx, before, after, family, d); err != nil {
+					return err
+				}
 			}
-			mark, err := history.LastVersion(after, history.IncrementFamily, history.IncrementKey(family, d.Key))
-			if err != nil || mark.Rev <= before.Rev() {
-				return err
-			}
-			return history.MarkIncrement(tx, family, d.Key, d.New.Expires)
+			return visit(family, d)
 		})
 	}
+}
+
+// copyIncrementMark does to the mark of a key in tx what CMD has done to it in the copy.
+func copyIncrementMark(tx, before, after engine.Tx, family string, d history.Difference) error {
+	markKey := history.IncrementKey(family, d.Key)
+	mark, err := history.LastVersion(after, history.IncrementFamily, markKey)
+	if err != nil || mark.Rev <= before.Rev() {
+		return err
+	}
+	oldMark, err := history.LastVersion(before, history.IncrementFamily, markKey)
+	if err != nil {
+		return err
+	}
+	if history.IncrementIn(&mark) != history.IncrementIn(&oldMark) {
+		return history.MarkIncrement(tx, family, d.Key, d.New.Expires)
+	}
+
+	err = history.RetimeIncrement(tx, family, d.Key, d.New.Expires)
+	if errors.Is(err, engine.ErrNotFound) {
+		return nil // The key has been deleted meanwhile, which applyAll reports.
+	}
+	return err
 }
 
 // applyAll makes the changes in tx. If other processes have changed some of the keys, it returns
