@@ -34,6 +34,8 @@ type savedState struct {
 	model fixture.Model
 	from  engine.Rev
 	ident manifest.Identity
+
+	skipped map[engine.Rev]engine.Rev
 }
 
 // A savedSnapshot is a snapshot file, with its expected state. If clocks were wrong, the file may
@@ -215,8 +217,8 @@ func (h *handlesRun) restore() {
 	if err != nil || rev <= h.model.Rev() || stamp <= h.model.Stamps[h.model.Rev()] {
 		h.failf("after a restore history begins at revision %d, %v, want more than %d", rev, err, h.model.Rev())
 	}
-	for h.model.Rev() < rev-1 { // the snapshot may be newer than the database, if an older copy was restored
-		h.model.Commit(nil, h.model.Stamps[h.model.Rev()])
+	if h.model.Rev() < rev-1 { // the snapshot may be newer than the database, if an older copy was restored
+		h.skipTo(rev - 1)
 	}
 	writes := make(map[string]*fixture.Cell)
 	for ikey := range h.model.Newest() {
@@ -247,13 +249,13 @@ func (h *handlesRun) save() {
 	m := h.model
 	n := len(m.States)
 	h.saved = append(h.saved, savedState{
-		files: files, from: h.from, ident: man.Ident,
+		files: files, from: h.from, ident: man.Ident, skipped: h.skipped,
 		model: fixture.Model{States: m.States[:n:n], Stamps: m.Stamps[:n:n], Writes: m.Writes[:n:n]},
 	})
 }
 
 func (h *handlesRun) isNow(s savedState) {
-	h.model, h.from = &s.model, s.from
+	h.model, h.from, h.skipped = &s.model, s.from, s.skipped
 }
 
 // copyBack copies a saved state over the present one, like rsync --delete. (After cp -r, files of

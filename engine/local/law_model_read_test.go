@@ -20,7 +20,8 @@ func (m *modelRun) look() {
 	db := m.db()
 	at := engine.Newest
 	if m.r.IntN(3) > 0 && m.model.Rev() > 0 {
-		at = 1 + engine.Rev(m.r.Uint64N(uint64(m.model.Rev())))
+		revs := m.revisions()
+		at = revs[m.r.Uint64N(uint64(len(revs)))]
 	}
 	err := db.ViewAt(m.ctx, at, func(tx engine.Tx) error {
 		if want := m.model.Rev(); at == engine.Newest && tx.Rev() != want {
@@ -71,8 +72,8 @@ func (m *modelRun) unsure(at engine.Rev) map[string]bool {
 		return nil
 	}
 	seen, latest := m.model.Stamps[at].Time(), time.Time{}
-	for _, stamp := range m.model.Stamps[:at] {
-		if t := stamp.Time(); t.After(latest) {
+	for _, rev := range m.revisions() {
+		if t := m.model.Stamps[rev].Time(); rev < at && t.After(latest) {
 			latest = t
 		}
 	}
@@ -171,7 +172,7 @@ func (m *modelRun) everything() {
 	db := mustOpen(m.t, m.dir, m.options())
 	defer db.Close()
 	kept := 0
-	for at := engine.Rev(1); at <= m.model.Rev(); at++ {
+	for _, at := range m.revisions() {
 		got, _, err := fixture.Dump(db, at)
 		if errors.Is(err, engine.ErrHistoryGone) && kept == 0 {
 			continue
@@ -201,8 +202,8 @@ func (m *modelRun) everything() {
 func (m *modelRun) getAll(db *DB, at engine.Rev) {
 	want := m.want(at)
 	keys := make(fixture.State)
-	for _, s := range m.model.States {
-		maps.Copy(keys, s)
+	for _, rev := range m.revisions() {
+		maps.Copy(keys, m.model.States[rev])
 	}
 	for ikey := range m.unsure(at) {
 		delete(keys, ikey)

@@ -36,6 +36,9 @@ type modelRun struct {
 	from      engine.Rev // the first revision whose state can be read
 	disturbed bool       // processes are killed, files replaced and clocks wrong, see handlesRun
 	steps     []string
+
+	// skipped maps the first of the revisions that a restore has skipped to the last one.
+	skipped map[engine.Rev]engine.Rev
 }
 
 // newModelRun returns a run without a database at dir.
@@ -61,6 +64,28 @@ func (m *modelRun) end() {
 	if err := os.RemoveAll(m.dir); err != nil {
 		m.t.Error(err)
 	}
+}
+
+// skipTo adds the revisions up to last, which a restore has skipped, to the model. There are over a
+// million, so they share one state.
+func (m *modelRun) skipTo(last engine.Rev) {
+	model, n := m.model, int(last-m.model.Rev())
+	skipped := map[engine.Rev]engine.Rev{model.Rev() + 1: last}
+	maps.Copy(skipped, m.skipped) // A saved state may still refer to the old map.
+	m.skipped = skipped
+
+	model.Stamps = append(model.Stamps, slices.Repeat(model.Stamps[model.Rev():], n)...)
+	model.States = append(model.States, slices.Repeat(model.States[model.Rev():], n)...)
+	model.Writes = append(model.Writes, make([]map[string]*fixture.Cell, n)...)
+}
+
+// revisions returns the revisions from 1 on. Of those that a restore has skipped, it has only the
+// first and the last.
+func (m *modelRun) revisions() (revs []engine.Rev) {
+	for rev := engine.Rev(1); rev <= m.model.Rev(); rev = max(rev+1, m.skipped[rev]) {
+		revs = append(revs, rev)
+	}
+	return revs
 }
 
 func (m *modelRun) failf(format string, args ...any) {
