@@ -43,6 +43,8 @@ type savedState struct {
 type savedSnapshot struct {
 	path  string
 	state fixture.State
+	rev   engine.Rev
+	stamp engine.Stamp
 }
 
 type handlesRun struct {
@@ -200,7 +202,7 @@ func (h *handlesRun) snapshot() {
 	if err != nil || info.Rev != h.model.Rev() {
 		h.failf("Snapshot = revision %d, %v, want %d", info.Rev, err, h.model.Rev())
 	}
-	h.snaps = append(h.snaps, savedSnapshot{path, h.model.Newest()})
+	h.snaps = append(h.snaps, savedSnapshot{path, h.model.Newest(), info.Rev, h.model.Stamps[info.Rev]})
 }
 
 // restore replaces the database with a snapshot.
@@ -209,7 +211,12 @@ func (h *handlesRun) restore() {
 		return
 	}
 	snap := h.snaps[h.r.IntN(len(h.snaps))]
-	_, kept, err := backup.RestoreInPlace(h.ctx, snap.path, h.dir, backup.Options{FS: h.fsys, Now: h.clock.Now})
+	now := h.clock.Now
+	if snap.rev > h.model.Rev() {
+		// The restore skips a revision for each millisecond since the snapshot, and the model has no room for years of them.
+		now = snap.stamp.Time
+	}
+	_, kept, err := backup.RestoreInPlace(h.ctx, snap.path, h.dir, backup.Options{FS: h.fsys, Now: now})
 	h.must("RestoreInPlace", err)
 	h.follow(true)
 	h.must("RemoveAll", manifest.RemoveTree(h.fsys, kept))
