@@ -467,3 +467,28 @@ func (r *orderRun) backups(base string) {
 		return err
 	})
 }
+
+// Without MARK, a record that a power failure has torn looks like damage. So a writer that replaces
+// a lost MARK makes the new one durable before it appends a record.
+func TestNewMarkIsSyncedBeforeRecord(t *testing.T) {
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
+	r := &orderRun{orderFS: newOrderFS(t, dir), clock: fixture.NewClock()}
+	r.open()
+	r.set(1, 10)
+
+	mark := filepath.Join(dir, log.MarkFile)
+	if err := os.Remove(mark); err != nil {
+		t.Fatal(err)
+	}
+	r.fail = func(string) error {
+		_, hasNewName := r.names[dir][log.MarkFile]
+		r.rule("a new MARK is on the disk", !r.dirty[mark] && !hasNewName, "a record is appended first")
+		return nil
+	}
+	r.open()
+	defer r.db.Close()
+	r.set(1, 10)
+	if r.rules["a new MARK is on the disk"] == 0 {
+		t.Error("no record was appended")
+	}
+}
