@@ -63,7 +63,7 @@ func (l *backupLife) damageOneFile() (path, harm string) {
 	b, err := os.ReadFile(path)
 	l.must(err)
 	at := l.r.IntN(tabletest.FooterEnd(b))
-	if at%4 != 0 { // Sometimes the parity survives, and may mend the damage.
+	if at%4 != 0 { // Sometimes keep the parity, so that the sector may be rebuilt.
 		l.must(destroyParityOf(path))
 		b, err = os.ReadFile(path)
 		l.must(err)

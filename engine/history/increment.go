@@ -18,10 +18,10 @@ import (
 //
 //	key     IncrementKey of the counter
 //	value   empty if the increment has written the mark; otherwise its IncrementID, big-endian
-//	expiry  that of the counter, but at most KeepEnds after the mark was written
+//	expiry  the counter's expiry, but at most KeepEnds after the mark was written
 //
-// Deleting a counter leaves its mark to expire, so that other deletes cost nothing more. So does
-// forget, because a mark has no value, and only a hash of the name.
+// A delete leaves the mark to expire, so that it need not look for one. forget leaves it too,
+// because a mark holds only a hash of the counter's name, and not its value.
 
 // IncrementFamily holds the marks of increments.
 const IncrementFamily = ".incr"
@@ -79,7 +79,8 @@ func RetimeIncrement(tx engine.Tx, family, key string, expires time.Time) error 
 		return err
 	}
 
-	// The mark moves to another commit, so it has to name the increment, unless tx itself makes that.
+	// Rewriting the mark changes its commit, from which the ID is derived. So store the ID in the
+	// value, unless the increment is part of tx itself.
 	isCommitted := mark.Rev != 0 && mark.Rev <= tx.Rev()
 	if isCommitted {
 		mark.Value = binary.BigEndian.AppendUint32(nil, uint32(IncrementIn(&mark)))

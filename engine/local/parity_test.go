@@ -23,11 +23,11 @@ import (
 )
 
 // tryBadSectors spoils each sector of the log in turn, in memory only. It returns an error if
-// log.Mend rebuilds a wrong byte, or anything of the log as it is. unprotected names a sector that
-// was not rebuilt although its segment has unflushed records, or is empty.
+// log.Rebuild returns a wrong byte, or anything of the log as it is. unprotected names a sector
+// that was not rebuilt although its segment has unflushed records, or is empty.
 func tryBadSectors(fsys vfs.FS, path string, boot vfs.BootID) (unprotected string, _ error) {
 	ctx, dir := context.Background(), vfs.At(fsys, path)
-	if mended, err := log.Mend(ctx, dir, boot); mended != nil || err != nil {
+	if rebuilt, err := log.Rebuild(ctx, dir, boot); rebuilt != nil || err != nil {
 		return "", errors.Join(errors.New("the parity finds damage in an undamaged log"), err)
 	}
 	man, err := manifest.Read(dir)
@@ -62,13 +62,13 @@ func tryBadSectors(fsys vfs.FS, path string, boot vfs.BootID) (unprotected strin
 			patched.Add(info, vfs.Content(bad))
 
 			place := fmt.Sprintf("the sector at %d of %s", offset, s.File())
-			mended, err := log.Mend(ctx, damaged, boot)
+			rebuilt, err := log.Rebuild(ctx, damaged, boot)
 			switch {
 			case err != nil:
 				return "", err
-			case mended != nil && (mended.File != s.File() || !haveSameRecords(mended.Content, good)):
+			case rebuilt != nil && (rebuilt.File != s.File() || !haveSameRecords(rebuilt.Content, good)):
 				return "", fmt.Errorf("the parity rebuilds %s wrongly", place)
-			case mended == nil || !bytes.Equal(mended.Content, good):
+			case rebuilt == nil || !bytes.Equal(rebuilt.Content, good):
 				unprotected = place
 			}
 		}

@@ -331,7 +331,7 @@ func (w *world) damage(r *rand.Rand, path string) {
 	data := w.load(path, name)
 	at := int(r.Float64() * float64(dataSize(data)))
 
-	// Leave the parity in a quarter of the cases, so that mended files meet with other damage.
+	// Leave the parity in a quarter of the cases, so that rebuilt files meet with other damage.
 	store := w.storeDamaged
 	if at%4 == 0 {
 		store = w.store

@@ -61,7 +61,7 @@ type directoryScan struct {
 	added   []Backup // the readable snapshots that the repair has been given
 	notices Notices
 
-	hasMended bool // parity has rebuilt one of the snapshots
+	hasRebuilt bool // parity has rebuilt one of the snapshots
 }
 
 // addIfNeeded gives b to the repair, unless it is not worth unpacking or decrypting.
@@ -95,12 +95,12 @@ func (s *directoryScan) add(ctx context.Context, b Backup) error {
 		return s.skipOrFail(b, err)
 	}
 
-	// An unencrypted file is tried even if its metadata cannot be read. Mending means reading all
-	// of it, so that ends with the first file that is whole.
+	// An unencrypted file is tried even if its metadata cannot be read. Rebuild reads the whole
+	// file, so skip it once the repair has a snapshot that is intact or rebuilt.
 	source := fileSource(b, s.keys)
-	if !s.hasMended && !slices.ContainsFunc(s.added, s.isIntact) && source.Mend(ctx) {
-		s.hasMended = true
-		s.notices.warnf("%s", MendedText(b.Path))
+	if !s.hasRebuilt && !slices.ContainsFunc(s.added, s.isIntact) && source.Rebuild(ctx) {
+		s.hasRebuilt = true
+		s.notices.warnf("%s", RebuiltText(b.Path))
 	}
 	file, err := s.sources.FileOf(ctx, source)
 	if err != nil {

@@ -199,7 +199,7 @@ func (r *jobRun) warnOfDamagedFiles(all []Backup) {
 func (r *jobRun) warnOfDamage(path string, err error) {
 	switch {
 	case !errors.Is(err, engine.ErrDamaged):
-	case canMend(path):
+	case canRebuild(path):
 		r.notices.warnf("%s is damaged, but restore can rebuild it from parity; check the disk", path)
 	default:
 		r.notices.warnf("%s is damaged; check the disk, and remove the file with snapshot rm", path)

@@ -3,7 +3,6 @@ package serverbackup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/message/exit"
 	"kvsh/cmd/internal/serverid"
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -99,14 +99,13 @@ func (*Server) EndUnknown() bool { return false }
 // backup.ErrOtherHistory if the two have diverged. Any other error means that it cannot tell.
 func (s *Server) Follows(ctx context.Context, rev engine.Rev, stamp engine.Stamp) error {
 	c, err := s.Commit(ctx, rev)
-	_, isSkipped := errors.AsType[*engine.SkippedError](err)
 	switch {
 	case err == nil && c.Stamp == stamp:
 	case stamp <= s.Provenance().Restored.Stamp:
 		// The state precedes the last restore. Not every restore keeps the revision numbers, so a
 		// mismatch does not prove that the histories have diverged.
 		return fmt.Errorf("revision %d: %w", rev, engine.ErrHistoryGone)
-	case err == nil, isSkipped:
+	case err == nil, exit.IsSkipped(err):
 		return fmt.Errorf("revision %d: %w", rev, backup.ErrOtherHistory)
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 )
 
 // Until a flush, the log has the only copy of a commit. So MARK continues with a parity of the log,
-// from which [Mend] can rebuild one bad sector. The parity covers the segment that has the first
+// from which [Rebuild] can recover one bad sector. The parity covers the segment that has the first
 // unflushed record, and all later ones, up to the position in the mark. It thus holds nothing that
 // is not also in log/, and loses a value when the value's segment leaves that folder.
 //

@@ -78,10 +78,10 @@ func (l *parityLog) writeMark() {
 	l.must(f.Close())
 }
 
-func (l *parityLog) mend(boot vfs.BootID) *Mended {
-	mended, err := Mend(l.t.Context(), l.dir, boot)
+func (l *parityLog) rebuild(boot vfs.BootID) *Rebuilt {
+	rebuilt, err := Rebuild(l.t.Context(), l.dir, boot)
 	l.must(err)
-	return mended
+	return rebuilt
 }
 
 // withBadSector returns a copy of content in which a sector is filled with one byte.
@@ -94,10 +94,10 @@ func withBadSector(content []byte, offset int, filler byte) []byte {
 var firstSegment = Dir + "/" + SegmentName(1)
 
 // Any one sector of any segment is rebuilt.
-func TestMend(t *testing.T) {
+func TestRebuild(t *testing.T) {
 	l := newParityLog(t, 10, 5000, 300, 30_000, 100, 4000, 4000, 4000, 1, 700)
-	if mended := l.mend(testBoot); mended != nil {
-		t.Fatalf("Mend rebuilds %s of an intact log", mended.File)
+	if rebuilt := l.rebuild(testBoot); rebuilt != nil {
+		t.Fatalf("Rebuild returns %s for an intact log", rebuilt.File)
 	}
 
 	segments, _, err := List(l.dir)
@@ -111,17 +111,17 @@ func TestMend(t *testing.T) {
 
 		for i, bad := range damaged {
 			l.put(s.File(), bad)
-			mended := l.mend(testBoot)
-			if mended == nil || mended.File != s.File() || !bytes.Equal(mended.Content, good) {
+			rebuilt := l.rebuild(testBoot)
+			if rebuilt == nil || rebuilt.File != s.File() || !bytes.Equal(rebuilt.Content, good) {
 				t.Fatalf("damage %d of %s is not rebuilt", i, s.File())
 			}
 
-			info, err := l.dir.Stat(mended.File)
+			info, err := l.dir.Stat(rebuilt.File)
 			if err != nil {
 				t.Fatal(err)
 			}
 			patched := &vfs.Patched{FS: vfs.OS}
-			patched.Add(info, vfs.Content(mended.Content))
+			patched.Add(info, vfs.Content(rebuilt.Content))
 			dir := vfs.At(patched, l.dir.Path())
 			if got, err := ReadSegmentFrom(dir, s.File(), 0); err != nil || !bytes.Equal(got, good) {
 				t.Fatalf("with the patch, %s has %d bytes, %v; want the %d original ones", s.File(), len(got), err, len(good))
@@ -155,7 +155,7 @@ func TestCover(t *testing.T) {
 	}
 }
 
-func TestMendRefuses(t *testing.T) {
+func TestRebuildRefuses(t *testing.T) {
 	otherBoot := vfs.BootID{2}
 	damage := func(l *parityLog, offset int) { l.put(firstSegment, withBadSector(l.get(firstSegment), offset, 0)) }
 	for name, prepare := range map[string]func(*parityLog){
@@ -187,6 +187,11 @@ func TestMendRefuses(t *testing.T) {
 			l.writeMark()
 			l.put(firstSegment, l.get(firstSegment)[:5000])
 		},
+		"a power failure has torn a record that was not durable": func(l *parityLog) {
+			l.mark.Durable = 1
+			l.writeMark()
+			damage(l, sectorSize)
+		},
 		"the sector had a commit that an older MARK lacks": func(l *parityLog) {
 			older := l.get(MarkFile)
 			l.commit(10, 'a')
@@ -197,24 +202,24 @@ func TestMendRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := newParityLog(t, 3000, 3000)
 			prepare(l)
-			if mended := l.mend(otherBoot); mended != nil {
-				t.Errorf("Mend rebuilds %s at %d", mended.File, mended.Offset)
+			if rebuilt := l.rebuild(otherBoot); rebuilt != nil {
+				t.Errorf("Rebuild returns %s, changed at %d", rebuilt.File, rebuilt.Offset)
 			}
 		})
 	}
 }
 
-func TestMendCanceled(t *testing.T) {
+func TestRebuildCanceled(t *testing.T) {
 	l := newParityLog(t, 3000)
 	l.put(firstSegment, withBadSector(l.get(firstSegment), 0, 0))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Mend(ctx, l.dir, testBoot); !errors.Is(err, context.Canceled) {
-		t.Errorf("Mend = %v, want context.Canceled", err)
+	if _, err := Rebuild(ctx, l.dir, testBoot); !errors.Is(err, context.Canceled) {
+		t.Errorf("Rebuild = %v, want context.Canceled", err)
 	}
 }
 
-// Whatever a parity with the right checksum says, Mend returns the original segment or nothing.
+// Whatever a parity with the right checksum says, Rebuild returns the original segment or nothing.
 func FuzzParity(f *testing.F) {
 	l := newParityLog(f, 3000, 3000, 5000, 10)
 	good, intact := l.get(firstSegment), l.parity
@@ -231,8 +236,8 @@ func FuzzParity(f *testing.F) {
 		bad[int(badAt)%len(bad)]++
 		l.put(firstSegment, bad[:len(bad)-int(cut)%len(bad)])
 
-		if mended := l.mend(testBoot); mended != nil && !bytes.Equal(mended.Content, good) {
-			t.Errorf("Mend returns wrong bytes for %s", mended.File)
+		if rebuilt := l.rebuild(testBoot); rebuilt != nil && !bytes.Equal(rebuilt.Content, good) {
+			t.Errorf("Rebuild returns wrong bytes for %s", rebuilt.File)
 		}
 	})
 }

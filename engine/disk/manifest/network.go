@@ -138,7 +138,7 @@ func (w *Writer) Check(dir *vfs.Dir) error {
 	return err
 }
 
-// readAndCheck opens writerFile anew, because only an open makes NFS ask the server for changes.
+// readAndCheck opens writerFile on each call, because NFS asks the server for changes only at open.
 func (w *Writer) readAndCheck(dir *vfs.Dir) (last Writer, err error) {
 	content, err := vfs.ReadFrom(dir, writerFile, 0)
 	if err != nil {

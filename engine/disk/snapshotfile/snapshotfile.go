@@ -125,7 +125,7 @@ func checkLooksLikeTable(fsys vfs.FS, path string) error {
 			return err
 		}
 		// In a small snapshot, one sector has both the header and the footer.
-		if isTable, _ := table.Mend(context.Background(), &vfs.Patched{FS: fsys}, path); isTable {
+		if isTable, _ := table.Rebuild(context.Background(), &vfs.Patched{FS: fsys}, path); isTable {
 			return nil
 		}
 		advice = encodingAdvice(f)

@@ -24,7 +24,7 @@ import (
 //	a page of the index          its blocks are lost; the top index gives their range
 //	header, footer or top index  the file is searched for pages (damaged_search.go)
 //
-// table.go describes these parts. A Damaged does not use the parity, so try Mend first.
+// table.go describes these parts. A Damaged does not use the parity, so try Rebuild first.
 type Damaged struct {
 	*Table
 	hasTopIndex bool   // the top index is intact

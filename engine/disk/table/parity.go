@@ -17,7 +17,7 @@ import (
 
 // The checksums of a block are in the index, so one bad sector there would cost thousands of intact
 // blocks. A table with flagParity therefore continues after its footer, with enough redundancy to
-// rebuild any sector of 4 KiB (see mend.go):
+// rebuild any sector of 4 KiB (see rebuild.go):
 //
 //	body    n sectors: the header up to the footer, and zeros to the end of that sector
 //	parity  w sectors

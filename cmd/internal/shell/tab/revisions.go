@@ -57,13 +57,14 @@ func recentRevisions(ctx context.Context, s *session.Session, newest engine.Rev,
 	var found []repl.Candidate
 	now := time.Now()
 
-	// The revisions that a fork has skipped do not count as read, so the search begins anew below it.
-	for newest > 0 {
-		from, to := newest-min(revisionsRead, newest)+1, newest
-		newest = 0
-		_ = changes.EachVisibleCommit(ctx, s, from, to, func(r *repair.Record) error {
+	// Skipped revisions must not use up the limit, so after a fork, read another range before it.
+	for hasMore := newest > 0; hasMore; {
+		from := newest - min(revisionsRead, newest) + 1
+		hasMore = false
+		_ = changes.EachVisibleCommit(ctx, s, from, newest, func(r *repair.Record) error {
 			if r.Skipped > 0 {
 				newest = r.Previous()
+				hasMore = newest > 0
 				return query.ErrEnough
 			}
 			text := strconv.FormatUint(uint64(r.Rev), 10)

@@ -46,8 +46,8 @@ func FooterEnd(data []byte) int {
 	}
 }
 
-// DestroyParity overwrites the parity of a table and the sums of its sectors, so that other damage
-// cannot be mended. It does nothing unless the file has the size of a table with parity.
+// DestroyParity overwrites the parity of a table and the sums of its sectors, so that a bad sector
+// cannot be rebuilt. It does nothing unless the file has the size of a table with parity.
 func DestroyParity(data []byte) {
 	const sector = 4096
 	for w := 1; w <= 256; w *= 2 {

@@ -14,14 +14,15 @@ import (
 // a damaged file that its parity rebuilds in full much like a compressed one, and reads a temporary
 // intact copy. Everything else, such as a listing or pruning, still sees the damage.
 
-// MendedText returns the warning for a restore from the damaged snapshot at path.
-func MendedText(path string) string {
+// RebuiltText returns the warning for a restore from the damaged snapshot at path.
+func RebuiltText(path string) string {
 	return path + " is damaged, but its parity has rebuilt everything in it"
 }
 
-// canMend reports whether the file at path is a damaged snapshot that its parity rebuilds in full.
-func canMend(path string) bool {
-	_, ok := snapshotfile.Mend(context.Background(), path)
+// canRebuild reports whether the file at path is a damaged snapshot that its parity rebuilds in
+// full.
+func canRebuild(path string) bool {
+	_, ok := snapshotfile.Rebuild(context.Background(), path)
 	return ok
 }
 
@@ -29,19 +30,19 @@ func canMend(path string) bool {
 func listForRestore(dir string) ([]Backup, error) {
 	all, err := List(dir)
 	for i := range all {
-		all[i].readMended(context.Background())
+		all[i].readRebuilt(context.Background())
 	}
 	Sort(all)
 	return all, err
 }
 
-// readMended gets the metadata of a file that is too damaged for Read, if its parity rebuilds it.
-func (b *Backup) readMended(ctx context.Context) {
+// readRebuilt gets the metadata of a file that is too damaged for Read, if its parity rebuilds it.
+func (b *Backup) readRebuilt(ctx context.Context) {
 	if b.Encoding != Plain || !errors.Is(b.Err, engine.ErrDamaged) {
 		return
 	}
-	if mended, ok := snapshotfile.Mend(ctx, b.Path); ok {
-		b.setInfo(mended.Info)
+	if rebuilt, ok := snapshotfile.Rebuild(ctx, b.Path); ok {
+		b.setInfo(rebuilt.Info)
 	}
 }
 
@@ -67,27 +68,27 @@ func (b *Backup) verifyParity(ctx context.Context) error {
 	return t.VerifyParity(ctx)
 }
 
-// Mend reads a source that is a plain snapshot file, and reports whether it is damaged but can be
-// rebuilt. It then sets Copy, unless the source already has a way to be copied.
-func (s *Source) Mend(ctx context.Context) bool {
+// Rebuild reports whether the source is a damaged plain snapshot that its parity can rebuild. If
+// so, it sets s.Copy to write the rebuilt snapshot, unless s.Copy is set already.
+func (s *Source) Rebuild(ctx context.Context) bool {
 	if s.Encoding != Plain {
 		return false
 	}
-	mended, ok := snapshotfile.Mend(ctx, s.Path)
+	rebuilt, ok := snapshotfile.Rebuild(ctx, s.Path)
 	if ok && s.Copy == nil {
-		s.Copy = func(_ context.Context, dir string) (*vfs.Unlinked, error) { return mended.Copy(dir) }
+		s.Copy = func(_ context.Context, dir string) (*vfs.Unlinked, error) { return rebuilt.Copy(dir) }
 	}
 	return ok
 }
 
-// WithMended calls use with the path of an intact copy of the plain snapshot at path, if that is
+// WithRebuilt calls use with the path of an intact copy of the plain snapshot at path, if that is
 // damaged and can be rebuilt. Otherwise it passes path itself.
-func WithMended(ctx context.Context, path string, use func(path string) error) error {
-	mended, ok := snapshotfile.Mend(ctx, path)
+func WithRebuilt(ctx context.Context, path string, use func(path string) error) error {
+	rebuilt, ok := snapshotfile.Rebuild(ctx, path)
 	if !ok {
 		return use(path)
 	}
-	intact, err := mended.Copy(os.TempDir())
+	intact, err := rebuilt.Copy(os.TempDir())
 	if err != nil {
 		return err
 	}

@@ -61,15 +61,15 @@ func (f badRangeFile) ReadAt(b []byte, offset int64) (int, error) {
 	return n, vfs.ErrUnreadable
 }
 
-// mended stores a table at path, and returns how it reads after Mend, or nil if Mend has added no
-// patch.
-func mended(t testing.TB, fsys vfs.FS, path string, data []byte) []byte {
+// rebuilt stores a table at path, and returns how it reads after Rebuild, or nil if Rebuild has
+// added no patch.
+func rebuilt(t testing.TB, fsys vfs.FS, path string, data []byte) []byte {
 	t.Helper()
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	patched := &vfs.Patched{FS: fsys}
-	if isPatched, _ := Mend(t.Context(), patched, path); !isPatched {
+	if isPatched, _ := Rebuild(t.Context(), patched, path); !isPatched {
 		return nil
 	}
 	content, err := vfs.ReadFrom(patched, path, 0)
@@ -85,7 +85,7 @@ func tryOpen(data []byte) (*Table, error) {
 
 // Any w adjacent sectors of a file are rebuilt, whether they hold zeros or garbage, or cannot be
 // read.
-func TestLawMendAdjacentSectors(t *testing.T) {
+func TestLawRebuildAdjacentSectors(t *testing.T) {
 	search.Rounds(t, 8, func(t *testing.T, r *rand.Rand) {
 		path := filepath.Join(t.TempDir(), "t.kvt")
 		for _, size := range []int{r.IntN(3000), r.IntN(60 << 10), 1<<20 + r.IntN(2<<20)} {
@@ -109,7 +109,7 @@ func TestLawMendAdjacentSectors(t *testing.T) {
 				default:
 					fsys = badRangeFS{vfs.OS, from, to}
 				}
-				if got := mended(t, fsys, path, damaged); !bytes.Equal(got, intact) {
+				if got := rebuilt(t, fsys, path, damaged); !bytes.Equal(got, intact) {
 					t.Fatalf("%d sectors from sector %d of %d are not rebuilt", w, first, all)
 				}
 			}
@@ -119,7 +119,7 @@ func TestLawMendAdjacentSectors(t *testing.T) {
 
 // However much is damaged, each sector of the body is either rebuilt as it was or left alone, and
 // Verify accepts no wrong byte.
-func TestLawMendInventsNothing(t *testing.T) {
+func TestLawRebuildInventsNothing(t *testing.T) {
 	search.Rounds(t, 8, func(t *testing.T, r *rand.Rand) {
 		path := filepath.Join(t.TempDir(), "t.kvt")
 		intact := tableOfSize(t, r, r.IntN([]int{20 << 10, 2 << 20}[r.IntN(2)]))
@@ -138,7 +138,7 @@ func TestLawMendInventsNothing(t *testing.T) {
 					damaged[at] ^= 1 << r.IntN(8)
 				}
 			}
-			got := mended(t, vfs.OS, path, damaged)
+			got := rebuilt(t, vfs.OS, path, damaged)
 			if got == nil {
 				continue
 			}
@@ -156,7 +156,7 @@ func TestLawMendInventsNothing(t *testing.T) {
 				t.Fatalf("the patched table cannot be opened: %v", err)
 			}
 			if tab.VerifyAll(t.Context()) == nil && !bytes.Equal(got[:tab.footerEnd], intact[:tab.footerEnd]) {
-				t.Fatal("Verify accepts a table that was mended wrongly")
+				t.Fatal("Verify accepts a table that was rebuilt wrongly")
 			}
 		}
 	})
@@ -185,9 +185,9 @@ func TestDamagedParity(t *testing.T) {
 	}
 }
 
-// A file that is cut off after its footer is reported as truncated, and can be mended. Appended
+// A file that is cut off after its footer is reported as truncated, and can be rebuilt. Appended
 // bytes are reported too, and are never dropped.
-func TestMendWrongSize(t *testing.T) {
+func TestRebuildWrongSize(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "t.kvt")
 	intact := tableOfSize(t, search.Rand(t), 5000)
 	tab, _ := tryOpen(intact)
@@ -207,9 +207,9 @@ func TestMendWrongSize(t *testing.T) {
 		if _, err := tryOpen(test.data); err == nil || !strings.Contains(err.Error(), test.reason) {
 			t.Errorf("%d bytes: Open = %v, want %q", len(test.data), err, test.reason)
 		}
-		got := mended(t, vfs.OS, path, test.data)
+		got := rebuilt(t, vfs.OS, path, test.data)
 		if (got != nil) != test.isMendable || (got != nil && !bytes.Equal(got, intact)) {
-			t.Errorf("%d bytes: Mend gives %d bytes, want mendable = %t", len(test.data), len(got), test.isMendable)
+			t.Errorf("%d bytes: Rebuild gives %d bytes, want mendable = %t", len(test.data), len(got), test.isMendable)
 		}
 	}
 }
@@ -227,13 +227,13 @@ func TestSizeWithParity(t *testing.T) {
 	}
 }
 
-// Mend accepts any bytes, and what it has patched can be opened.
-func FuzzMend(f *testing.F) {
+// Rebuild accepts any bytes, and what it has patched can be opened.
+func FuzzRebuild(f *testing.F) {
 	intact := tableOfSize(f, search.Rand(f), 100)
 	f.Add(intact[:1000])
 	f.Add(slices.Concat(make([]byte, paritySector), intact[paritySector:]))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		got := mended(t, vfs.OS, filepath.Join(t.TempDir(), "t.kvt"), data)
+		got := rebuilt(t, vfs.OS, filepath.Join(t.TempDir(), "t.kvt"), data)
 		if _, err := tryOpen(got); got != nil && err != nil {
 			t.Errorf("the patched table cannot be opened: %v", err)
 		}

@@ -9,13 +9,13 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// If the covered segments are taken out of their parity (see parity.go), what remains is the XOR of
-// the bad sector and its original. The log has no checksum for each sector, so the parity does not
-// say which sector that is. Mend tries one after the other, from the first bad record on, until
-// every covered record has its checksum and the chain of records ends as MARK says.
+// XORing the damaged segments with their parity (see parity.go) gives the bits that differ in the
+// bad sector. The log has no per-sector checksums, so nothing says which sector is bad. Rebuild
+// therefore tries each sector in turn, starting at the first bad record, until all covered records
+// pass their checksums and the log ends where MARK says.
 
-// A Mended is a damaged segment that the parity in MARK has rebuilt.
-type Mended struct {
+// Rebuilt holds a segment whose bad sector was reconstructed from the parity in MARK.
+type Rebuilt struct {
 	File    string // the path of the segment below the directory of the database
 	Offset  int64  // where the rebuilt bytes begin; there are at most 4096
 	Content []byte // the whole segment as it was written
@@ -23,14 +23,14 @@ type Mended struct {
 	first engine.Rev // the name of the segment
 }
 
-// Mend rebuilds a segment that has one bad sector. It returns nil if the covered segments are
-// undamaged or cut off, if the parity cannot rebuild them, or if MARK has no intact parity. Its only
-// error is that of ctx. boot identifies the current boot of the machine.
+// Rebuild reconstructs a segment that has one bad sector. It returns nil if the covered segments
+// are undamaged or truncated, if they have more damage, or if MARK has no intact parity. It fails
+// only if ctx is done. boot identifies the current boot of the machine.
 //
-// Mend writes nothing and takes no lock. To read the database as if it were intact, add the result
-// to a vfs.Patched.
-func Mend(ctx context.Context, dir *vfs.Dir, boot vfs.BootID) (*Mended, error) {
-	m := mender{dir: dir}
+// Rebuild writes nothing and takes no lock. To read the database as if it were intact, add the
+// result to a vfs.Patched.
+func Rebuild(ctx context.Context, dir *vfs.Dir, boot vfs.BootID) (*Rebuilt, error) {
+	m := rebuilder{dir: dir}
 	if !m.load() {
 		return nil, nil
 	}
@@ -46,43 +46,43 @@ func Mend(ctx context.Context, dir *vfs.Dir, boot vfs.BootID) (*Mended, error) {
 		return nil, nil
 	}
 
-	mended := m.subtractSegments(bad.At.Segment)
-	if mended == nil {
+	rebuilt := m.subtractSegments(bad.At.Segment)
+	if rebuilt == nil {
 		return nil, nil
 	}
 
 	// An intact record in the wrong place is not due to a bad sector. MARK may belong to another
 	// history, whose record must not replace this one.
-	size := int64(len(mended.Content))
-	if rec, _ := recordAt(mended.Content[min(bad.At.Offset, size):]); rec != nil && !bad.Unreadable {
+	size := int64(len(rebuilt.Content))
+	if rec, _ := recordAt(rebuilt.Content[min(bad.At.Offset, size):]); rec != nil && !bad.Unreadable {
 		return nil, nil
 	}
 
-	covered := m.coveredSize(mended.first, size)
-	for mended.Offset = bad.At.Offset - bad.At.Offset%sectorSize; mended.Offset < covered; mended.Offset += sectorSize {
+	covered := m.coveredSize(rebuilt.first, size)
+	for rebuilt.Offset = bad.At.Offset - bad.At.Offset%sectorSize; rebuilt.Offset < covered; rebuilt.Offset += sectorSize {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		m.flip(mended, covered)
-		if m.verify(mended) != nil {
-			m.flip(mended, covered)
+		m.flip(rebuilt, covered)
+		if m.verify(rebuilt) != nil {
+			m.flip(rebuilt, covered)
 			continue
 		}
 
 		// After a restart, the sector may have had commits that MARK does not know of. If they are
-		// destroyed, the mended segment would seem to end in a harmless torn tail.
-		_, rest := CountRecords(mended.Content[covered:])
-		mayHideCommit := !isMarkExact && mended.Offset+sectorSize > covered && len(rest) > 0
+		// destroyed, the rebuilt segment would seem to end in a harmless torn tail.
+		_, rest := CountRecords(rebuilt.Content[covered:])
+		mayHideCommit := !isMarkExact && rebuilt.Offset+sectorSize > covered && len(rest) > 0
 		if mayHideCommit {
 			return nil, nil
 		}
-		return mended, nil
+		return rebuilt, nil
 	}
 	return nil, nil
 }
 
-// A mender has the parts of a database that Mend needs.
-type mender struct {
+// A rebuilder has the parts of a database that Rebuild needs.
+type rebuilder struct {
 	dir      *vfs.Dir
 	mark     Mark
 	parity   Parity
@@ -90,7 +90,7 @@ type mender struct {
 }
 
 // load reads MARK and lists the covered segments. It reports whether there are any.
-func (m *mender) load() bool {
+func (m *rebuilder) load() bool {
 	f, err := OpenMark(m.dir, 0)
 	if f == nil || err != nil {
 		return false
@@ -112,16 +112,16 @@ func (m *mender) load() bool {
 	return len(m.segments) > 0 && m.segments[0].First == first
 }
 
-// verify scans the covered records. If mended is not nil, it takes the place of its segment.
-func (m *mender) verify(mended *Mended) error {
+// verify scans the covered records. If rebuilt is not nil, it takes the place of its segment.
+func (m *rebuilder) verify(rebuilt *Rebuilt) error {
 	firsts := make([]engine.Rev, len(m.segments))
 	for i, s := range m.segments {
 		firsts[i] = s.First
 	}
 	open := func(first engine.Rev) (vfs.File, error) {
 		f, err := m.dir.Open(m.segments[slices.Index(firsts, first)].File())
-		if err == nil && mended != nil && first == mended.first {
-			f = vfs.Content(mended.Content).Apply(f)
+		if err == nil && rebuilt != nil && first == rebuilt.first {
+			f = vfs.Content(rebuilt.Content).Apply(f)
 		}
 		return f, err
 	}
@@ -132,7 +132,7 @@ func (m *mender) verify(mended *Mended) error {
 // subtractSegments takes the covered segments out of m.parity, with zeros for unreadable sectors.
 // It returns the segment damaged as it is now. It returns nil after an error, or if the segments do
 // not have the size that the parity covers.
-func (m *mender) subtractSegments(damaged engine.Rev) (segment *Mended) {
+func (m *rebuilder) subtractSegments(damaged engine.Rev) (segment *Rebuilt) {
 	missing := m.parity.covered()
 	for _, s := range m.segments {
 		content, err := ReadSegmentFrom(vfs.Zeroing{FS: m.dir}, s.File(), 0)
@@ -143,7 +143,7 @@ func (m *mender) subtractSegments(damaged engine.Rev) (segment *Mended) {
 		m.parity.xor(0, content[:covered])
 		missing -= covered
 		if s.First == damaged {
-			segment = &Mended{File: s.File(), Content: content, first: s.First}
+			segment = &Rebuilt{File: s.File(), Content: content, first: s.First}
 		}
 	}
 	if missing != 0 {
@@ -153,17 +153,17 @@ func (m *mender) subtractSegments(damaged engine.Rev) (segment *Mended) {
 }
 
 // coveredSize returns how many bytes of a segment of some size the parity covers.
-func (m *mender) coveredSize(first engine.Rev, size int64) int64 {
+func (m *rebuilder) coveredSize(first engine.Rev, size int64) int64 {
 	if first == m.mark.Pos.Segment {
 		return min(size, m.mark.Pos.Offset)
 	}
 	return size
 }
 
-// flip applies the remainder of the parity to the sector's worth of bytes at mended.Offset, but not
-// beyond the offset end. A second call undoes that.
-func (m *mender) flip(mended *Mended, end int64) {
-	for at := mended.Offset; at < min(end, mended.Offset+sectorSize); at++ {
-		mended.Content[at] ^= m.parity.sector()[at%sectorSize]
+// flip applies the remainder of the parity to the sector's worth of bytes at rebuilt.Offset, but
+// not beyond the offset end. A second call undoes that.
+func (m *rebuilder) flip(rebuilt *Rebuilt, end int64) {
+	for at := rebuilt.Offset; at < min(end, rebuilt.Offset+sectorSize); at++ {
+		rebuilt.Content[at] ^= m.parity.sector()[at%sectorSize]
 	}
 }

@@ -11,21 +11,21 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// To mend a table is to rebuild its bad sectors from its parity, which parity.go describes. The
-// file stays as it is. The result is a vfs.Patch, under which the file reads as it was written.
+// This file rebuilds the bad sectors of a table from its parity, which parity.go describes. The
+// table stays as it is. The result is a vfs.Patch, under which the file reads as it was written.
 //
-// Mend computes the parity and the sums of the body as it is now. A sector is suspect if its sum
+// Rebuild computes the parity and the sums of the body as it is now. A sector is suspect if its sum
 // differs from the stored one. If it is the only bad sector of its column, then the computed and
 // the stored parity differ in exactly the bits that the damage has flipped. The sector is accepted
 // only if it has the stored sum after those bits are flipped back.
 
-// Mend patches the table at path in fsys, as far as its parity allows. The parity itself is
-// computed again, so Mend also helps if only that is damaged or cut off. It reports whether it has
-// added a patch, and whether the table needed one in order to be read.
+// Rebuild patches the table at path in fsys, as far as its parity allows. The parity itself is
+// computed again, so Rebuild also helps if only that is damaged or cut off. It reports whether it
+// has added a patch, and whether the table needed one in order to be read.
 //
-// The patched table can be opened, but may have more damage, so the caller must verify it. Mend
+// The patched table can be opened, but may have more damage, so the caller must verify it. Rebuild
 // keeps the sums and a few times the parity in memory, whose size is at most 1 MiB.
-func Mend(ctx context.Context, fsys *vfs.Patched, path string) (isPatched, wasUnreadable bool) {
+func Rebuild(ctx context.Context, fsys *vfs.Patched, path string) (isPatched, wasUnreadable bool) {
 	f, err := vfs.Zeroing{FS: fsys.FS}.Open(path)
 	if err != nil {
 		return false, false
@@ -37,7 +37,7 @@ func Mend(ctx context.Context, fsys *vfs.Patched, path string) (isPatched, wasUn
 	}
 
 	file := &Table{reader: io.NewSectionReader(f, 0, info.Size())}
-	n, ok := file.bodyToMend()
+	n, ok := file.bodyToRebuild()
 	if !ok {
 		return false, false
 	}
@@ -48,7 +48,7 @@ func Mend(ctx context.Context, fsys *vfs.Patched, path string) (isPatched, wasUn
 	stored := file.readAt(n*paritySector, int64(len(computed)))
 	isCutOff := info.Size() < sizeWithParity(n)
 
-	m := mending{sectors: n, parity: computed}
+	m := replacedParts{sectors: n, parity: computed}
 	isIntact := bytes.Equal(computed, stored) && !isCutOff
 	if isIntact {
 		return false, false
@@ -61,9 +61,9 @@ func Mend(ctx context.Context, fsys *vfs.Patched, path string) (isPatched, wasUn
 	return true, len(m.rebuilt) > 0 || isCutOff
 }
 
-// bodyToMend returns the number of sectors in the body of a damaged file. ok is false if the file
-// has no parity that could be used.
-func (t *Table) bodyToMend() (n int64, ok bool) {
+// bodyToRebuild returns the number of sectors in the body of a damaged file. ok is false if the
+// file has no parity that could be used.
+func (t *Table) bodyToRebuild() (n int64, ok bool) {
 	header := t.readAt(0, tableHeaderSize)
 	if isIntactHeader(header) && binary.LittleEndian.Uint32(header[headerFlagsAt:])&flagParity == 0 {
 		return 0, false
@@ -78,8 +78,8 @@ func (t *Table) bodyToMend() (n int64, ok bool) {
 	return n, t.size() <= sizeWithParity(n)
 }
 
-// A mending holds the parts of a file that replace the stored ones.
-type mending struct {
+// replacedParts holds the parts of a file that replace the stored ones.
+type replacedParts struct {
 	sectors int64            // in the body
 	rebuilt map[int64][]byte // by the number of the sector
 	parity  []byte           // the parity and the sums of the body with the rebuilt sectors
@@ -87,7 +87,7 @@ type mending struct {
 
 // rebuild rebuilds the bad sectors of file that it can, and updates m.parity for them. stored is
 // what follows the body in the file.
-func (m *mending) rebuild(file *Table, stored []byte) {
+func (m *replacedParts) rebuild(file *Table, stored []byte) {
 	m.rebuilt = make(map[int64][]byte)
 	le := binary.LittleEndian
 	for i := range m.sectors {
@@ -112,17 +112,17 @@ func (m *mending) rebuild(file *Table, stored []byte) {
 }
 
 // patch is the vfs.Patch of the file.
-func (m *mending) patch(stored io.ReaderAt) *io.SectionReader {
-	return io.NewSectionReader(mendedReader{m, stored}, 0, sizeWithParity(m.sectors))
+func (m *replacedParts) patch(stored io.ReaderAt) *io.SectionReader {
+	return io.NewSectionReader(rebuiltReader{m, stored}, 0, sizeWithParity(m.sectors))
 }
 
-type mendedReader struct {
-	*mending
+type rebuiltReader struct {
+	*replacedParts
 	stored io.ReaderAt
 }
 
 // ReadAt does not read the replaced parts from the file, because the disk may be unable to.
-func (r mendedReader) ReadAt(b []byte, offset int64) (n int, err error) {
+func (r rebuiltReader) ReadAt(b []byte, offset int64) (n int, err error) {
 	bodyEnd := r.sectors * paritySector
 	for n < len(b) && err == nil {
 		at := offset + int64(n)

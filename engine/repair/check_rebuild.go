@@ -13,63 +13,64 @@ import (
 )
 
 // Tables, snapshots and the tail of the log have parity, from which a bad sector can be rebuilt.
-// That is called mending. It changes no file, but yields a file system in which the damaged files
+// Rebuilding changes nothing on disk, but yields a file system in which the damaged files
 // read as they were written. A second check, of that file system, shows what damage remains, and a
-// repair works only with that view. So a mended file is held to the same tests as any other.
+// repair works only with that view. So a rebuilt file is held to the same tests as any other.
 
-// A mendedView is a database as it reads after mending.
-type mendedView struct {
+// A rebuiltView is a database as it reads after rebuilding.
+type rebuiltView struct {
 	fsys   vfs.FS
 	report Report   // the result of checking fsys
 	files  []string // the damaged files in which no fault remains, sorted
 }
 
-// mend mends the files in which a check has found faults or damaged parity.
-func mend(ctx context.Context, fsys vfs.FS, damaged *Report, mode checkMode) (mendedView, error) {
+// rebuild applies parity to the files in which a check has found faults or damaged parity.
+func rebuild(ctx context.Context, fsys vfs.FS, damaged *Report, mode checkMode) (rebuiltView, error) {
 	patched := &vfs.Patched{FS: fsys}
 	isPatched := make(map[string]bool)
-	for _, name := range damaged.tablesToMend() {
+	for _, name := range damaged.tablesToRebuild() {
 		path := damaged.Path
 		if !damaged.Snapshot {
 			path = ospath.Join(path, name)
 		}
-		if ok, _ := table.Mend(ctx, patched, path); ok {
+		if ok, _ := table.Rebuild(ctx, patched, path); ok {
 			isPatched[name] = true
 		}
 	}
 	if slices.ContainsFunc(damaged.Faults, func(f Fault) bool { return f.isInLog() }) {
-		if name, ok := mendLog(ctx, patched, damaged.Path); ok {
+		if name, ok := rebuildLog(ctx, patched, damaged.Path); ok {
 			isPatched[name] = true
 		}
 	}
 	if len(isPatched) == 0 {
-		return mendedView{fsys: fsys, report: *damaged}, ctx.Err()
+		return rebuiltView{fsys: fsys, report: *damaged}, ctx.Err()
 	}
 
 	report, err := check(ctx, patched, damaged.Path, mode)
 	files := slices.DeleteFunc(slices.Sorted(maps.Keys(isPatched)), func(name string) bool {
 		return !damaged.hasFaultIn(name) || report.hasFaultIn(name)
 	})
-	return mendedView{fsys: patched, report: report, files: files}, err
+	return rebuiltView{fsys: patched, report: report, files: files}, err
 }
 
-// mendLog patches the damaged segment of the database at path, if the parity in MARK rebuilds it.
-func mendLog(ctx context.Context, fsys *vfs.Patched, path string) (segment string, ok bool) {
+// rebuildLog patches the damaged segment of the database at path, if the parity in MARK rebuilds
+// it.
+func rebuildLog(ctx context.Context, fsys *vfs.Patched, path string) (segment string, ok bool) {
 	dir := vfs.At(fsys.FS, path)
-	mended, err := log.Mend(ctx, dir, vfs.BootOf(dir))
-	if mended == nil || err != nil {
+	rebuilt, err := log.Rebuild(ctx, dir, vfs.BootOf(dir))
+	if rebuilt == nil || err != nil {
 		return "", false
 	}
-	info, err := dir.Stat(mended.File)
+	info, err := dir.Stat(rebuilt.File)
 	if err != nil {
 		return "", false
 	}
-	fsys.Add(info, vfs.Content(mended.Content))
-	return mended.File, true
+	fsys.Add(info, vfs.Content(rebuilt.Content))
+	return rebuilt.File, true
 }
 
-// tablesToMend returns the tables, or the snapshot, that have a fault or damaged parity.
-func (r *Report) tablesToMend() []string {
+// tablesToRebuild returns the tables, or the snapshot, that have a fault or damaged parity.
+func (r *Report) tablesToRebuild() []string {
 	names := slices.Clone(r.DamagedParity)
 	for _, f := range r.Faults {
 		if r.Snapshot || strings.HasPrefix(f.File, table.Dir+"/") {
@@ -84,8 +85,8 @@ func (r *Report) hasFaultIn(file string) bool {
 	return slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.File == file })
 }
 
-// markMendable records in the report of a damaged database what a repair can mend.
-func (r *Report) markMendable(view *mendedView) {
+// markMendable records in the report of a damaged database what a repair can rebuild.
+func (r *Report) markMendable(view *rebuiltView) {
 	r.Mendable = view.report.Verdict != VerdictDamaged
 	for i := range r.Faults {
 		f := &r.Faults[i]
